@@ -35,9 +35,9 @@ func safeDefaults(c *config.Config) (notes []string) {
 			"to trust a name, set management.cors.allow_origins.1 = http://NAME:PORT")
 	}
 	for _, p := range c.Ports(c.Plugins) {
-		if p.Web && len(c.ServingAt(p).Web.Origins) == 0 && len(c.LoopbackUsers) > 0 {
-			notes = append(notes, fmt.Sprintf("web pages of other sites cannot log in as %s over WebSockets; "+
-				"to trust a site, set %s.allow_origins.1 = https://SITE", strings.Join(c.LoopbackUsers, " or "), p.Group()))
+		if logins := loginsDeniedToPages(c, p); len(logins) > 0 {
+			notes = append(notes, fmt.Sprintf("web pages of other sites cannot log in %s over WebSockets; "+
+				"to trust a site, set %s.allow_origins.1 = https://SITE", strings.Join(logins, " or "), p.Group()))
 		}
 	}
 	if c.LoadsDefinitions() && !c.DefinitionsOnce && !c.DefinitionsAlways {
@@ -45,4 +45,22 @@ func safeDefaults(c *config.Config) (notes []string) {
 			"to import them at every start, set definitions.skip_if_unchanged = false")
 	}
 	return slices.Compact(notes) // a protocol may have a port with TLS and one without
+}
+
+// loginsDeniedToPages returns the ways to log in that a port denies to the pages of other sites, because it lists no origins.
+func loginsDeniedToPages(c *config.Config, p config.Port) (logins []string) {
+	serving := c.ServingAt(p)
+	if !p.Web || len(serving.Web.Origins) > 0 {
+		return nil
+	}
+	for _, user := range c.LoopbackUsers {
+		logins = append(logins, "as "+user)
+	}
+	if serving.CertLogin {
+		logins = append(logins, "by certificate")
+	}
+	if serving.Web.HTTPLogin {
+		logins = append(logins, "by HTTP authentication")
+	}
+	return logins
 }

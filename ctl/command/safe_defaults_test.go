@@ -19,9 +19,12 @@ func TestSafeDefaultsNameTheirRemedy(t *testing.T) {
 		}
 		return strings.Join(safeDefaults(c), "\n")
 	}
+	const open = "loopback_users = none\nweb_stomp.tcp.port = 15674\nssl_options.verify = verify_peer\nssl_options.cacertfile = ca.pem\n"
 	for text, remedy := range map[string]string{
-		"":                   "prometheus.tcp.ip = 0.0.0.0",
-		"default_user = app": "loopback_users.guest = false",
+		open + "stomp.ssl_cert_login = true":    "web_stomp.allow_origins.1 = https://SITE",
+		open + "web_stomp.use_http_auth = true": "web_stomp.allow_origins.1 = https://SITE",
+		"":                                      "prometheus.tcp.ip = 0.0.0.0",
+		"default_user = app":                    "loopback_users.guest = false",
 		"warren.guest_from_private_networks = true":   "loopback_users.guest = false",
 		"web_stomp.tcp.port = 15674":                  "web_stomp.allow_origins.1 = https://SITE",
 		"web_mqtt.tcp.port = 15675":                   "web_mqtt.allow_origins.1 = https://SITE",

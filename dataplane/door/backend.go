@@ -40,6 +40,8 @@ type Credentials struct {
 	// ForeignOrigin is the origin of the page that has opened the client's WebSocket, if the page belongs to another site. OriginsKey
 	// is the group of configuration keys that would list the origin as trusted.
 	ForeignOrigin, OriginsKey string
+	// FromHTTP is set if Username and Password are the basic authentication of the request for a WebSocket.
+	FromHTTP bool
 	// ClientID is known at the login only in MQTT, and VHost also in STOMP.
 	ClientID, VHost string
 }

@@ -118,6 +118,7 @@ func (c *Client) Read(b []byte) (int, error) {
 type upgrader interface {
 	Upgrade() error
 	ForeignOrigin() (origin, originsKey string)
+	FromOtherHost() bool
 }
 
 // Handshake runs the handshakes below the protocol, as far as the listener has them: that of TLS, and that of a WebSocket.
@@ -191,6 +192,11 @@ func (c *Client) LogIn(cred Credentials) (err error) {
 	cred.Proxy = proxyOf(c.Socket.Conn)
 	if web, ok := c.Socket.Conn.(upgrader); ok {
 		cred.ForeignOrigin, cred.OriginsKey = web.ForeignOrigin()
+		// A browser presents its certificate and its saved HTTP login for any page, so they do not show that the user trusts this one.
+		if web.FromOtherHost() && (cred.Mechanism == MechanismExternal || cred.FromHTTP) {
+			return Errorf(AccessRefused, "a web page of another site cannot log in with the browser's certificate or HTTP authentication; "+
+				"to trust that site, set %s.1 = %.200s", cred.OriginsKey, cred.ForeignOrigin)
+		}
 	}
 	c.Info.User, err = c.door.backend.Authenticate(c.Context, cred)
 	// In a sealed cluster the login succeeds and Open refuses the client, because client libraries take any failed login for a wrong

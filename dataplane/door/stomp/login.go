@@ -114,7 +114,7 @@ func (c *conn) authenticate(f *frame, vhost string) (source string, err error) {
 	case c.web != nil && c.cfg.HTTPLogin:
 		cred.Password = c.cfg.DefaultPassword
 		if user, password, ok := c.web.BasicAuth(); ok {
-			cred.Username, cred.Password = user, password
+			cred.Username, cred.Password, cred.FromHTTP = user, password, true
 		}
 	case named:
 		cred.Username, source = strings.Clone(login), "stomp_headers"

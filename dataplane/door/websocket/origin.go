@@ -17,6 +17,17 @@ func (c *Conn) ForeignOrigin() (origin, originsKey string) {
 	return c.foreignOrigin, c.options.OriginsKey
 }
 
+// FromOtherHost reports whether the WebSocket was opened by a foreign page whose host is not the requested one. Unlike ForeignOrigin, it
+// disregards DNS rebinding, which gives a page none of the credentials that the browser keeps for the node's real name.
+func (c *Conn) FromOtherHost() bool { return c.fromOtherHost }
+
+// isOfRequestedHost reports whether the origin of a request has the host of its header Host.
+func isOfRequestedHost(r *http.Request) bool {
+	page, err := url.Parse(originOf(r))
+	requested := url.URL{Host: r.Host}
+	return err == nil && page.Hostname() != "" && strings.EqualFold(page.Hostname(), requested.Hostname())
+}
+
 // originOf returns the origin of a request. It also reads the header that drafts 7 and 8 of the protocol use.
 func originOf(r *http.Request) string {
 	return cmp.Or(r.Header.Get("Origin"), r.Header.Get("Sec-WebSocket-Origin"))
@@ -47,8 +58,7 @@ func (o *Options) isForeign(r *http.Request) bool {
 	if err != nil || page.Hostname() == "" {
 		return true
 	}
-	requested := url.URL{Host: r.Host}
-	if !strings.EqualFold(page.Hostname(), requested.Hostname()) {
+	if !isOfRequestedHost(r) {
 		return !webhost.IsLoopback(page.Hostname())
 	}
 	// An attacker may have pointed the name at this node (DNS rebinding). That fails for an https page, which must check the node's

@@ -61,7 +61,7 @@ func (c *Conn) Upgrade() error {
 	c.socket.SetReadLimit(cmp.Or(c.options.MaxMessage, -1))
 	c.authorization = request.Header.Get("Authorization")
 	if c.options.isForeign(request) {
-		c.foreignOrigin = originOf(request)
+		c.foreignOrigin, c.fromOtherHost = originOf(request), !isOfRequestedHost(request)
 	}
 	return nil
 }

@@ -63,6 +63,7 @@ type Conn struct {
 	options       *Options
 	authorization string
 	foreignOrigin string
+	fromOtherHost bool
 	socket        *library.Conn
 	message       io.Reader     // the message that is being read
 	writing       chan struct{} // a lock, held while a message or a pong is being written

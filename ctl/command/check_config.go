@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -24,7 +25,11 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 			if cc.Args().Present() {
 				return &cliUsageError{fmt.Sprintf("check-config takes no arguments, found %q; name a file with --config", cc.Args().First())}
 			}
-			s, err := offlineSettings(cc, env)
+			shown := slog.LevelInfo // the level of the notes on defaults, which the configuration's log level must not hide
+			if cc.String("log-level") != "" {
+				shown = slog.LevelWarn
+			}
+			s, err := offlineSettings(cc, env, shown)
 			if err != nil {
 				return err
 			}
@@ -39,6 +44,9 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 				return configError(err)
 			}
 			logSafeDefaults(s.Log, s.Config)
+			if names := env.bitnami.Names(); len(names) > 0 {
+				s.Log.Info("variables of Bitnami's image take effect; remove those that are not meant for the broker", "variables", strings.Join(names, ","))
+			}
 			files := cmp.Or(strings.Join(s.ConfigFiles, ", "), "none, so the defaults apply")
 			print(env.Stdout, fmt.Sprintf("The configuration of %s is valid. Files read: %s\n", s.Node, files))
 			if s.Config.LoadsDefinitions() {

@@ -3,6 +3,7 @@ package command
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"strings"
 
@@ -35,7 +36,7 @@ func runRecover(cc *cli.Context, env Env, run launch.Run) error {
 	if cc.Args().Present() { // flags after an argument would be ignored, and one of them may be --dry-run
 		return &cliUsageError{fmt.Sprintf("recover takes no arguments, found %q; each lost node needs its own --lost", cc.Args().First())}
 	}
-	s, err := offlineSettings(cc, env)
+	s, err := offlineSettings(cc, env, slog.LevelWarn)
 	if err != nil {
 		return err
 	}

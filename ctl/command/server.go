@@ -204,8 +204,8 @@ func logWarnings(s launch.Config, warnings []config.Warning, env Env) {
 }
 
 // offlineSettings is serverSettings for a command that starts no node. It logs to standard error only, because the node could not write to
-// a log file that root has created.
-func offlineSettings(cc *cli.Context, env Env) (launch.Config, error) {
+// a log file that root has created. Lines of the level shown and above are logged even if the node's own level is higher.
+func offlineSettings(cc *cli.Context, env Env, shown slog.Level) (launch.Config, error) {
 	s, warnings, err := serverSettings(cc, env)
 	if err != nil {
 		return s, err
@@ -214,7 +214,7 @@ func offlineSettings(cc *cli.Context, env Env) (launch.Config, error) {
 	if err != nil {
 		return s, err
 	}
-	s.Log = slog.New(newHandler(env.Stderr, json, min(s.LogLevel.Level(), slog.LevelWarn)))
+	s.Log = slog.New(newHandler(env.Stderr, json, min(s.LogLevel.Level(), shown)))
 	logWarnings(s, warnings, env)
 	return s, nil
 }

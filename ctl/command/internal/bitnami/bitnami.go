@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -83,6 +84,12 @@ func ValueInFile(variable, file string) (string, error) {
 		return "", fmt.Errorf("%s: %s is empty; write the value into it", variable, file)
 	}
 	return value, nil
+}
+
+// Names returns the sorted names of the variables that are set, as the container spells them. It leaves out the cookie's older name, which
+// is RabbitMQ's, too.
+func (e Environment) Names() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Values(e.names)), func(name string) bool { return name == prefix+"ERLANG_COOKIE" })
 }
 
 // Translates reports whether a variable is among those that an Environment from Read translates.

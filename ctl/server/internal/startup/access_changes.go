@@ -31,42 +31,45 @@ func warnOfAccessChanges(log *slog.Logger, cfg *config.Config, stored *state.Sta
 			changesOfTopics(stored), changesOfVariables(stored))
 	}
 	for _, c := range changes {
-		log.Warn("check before you upgrade: "+c.effect, "remedy", c.remedy)
+		log.Warn(upgradePrefix+c.effect, "remedy", c.remedy)
 	}
 }
 
-// accessChange says what is refused now, and how to allow it again.
-type accessChange struct{ effect, remedy string }
+// upgradePrefix begins each line about a change. It is the heading under which the changelog lists the changes.
+const upgradePrefix = "check before you upgrade: "
+
+// change says what this release does differently, and how to get the former behaviour or adapt to the new one.
+type change struct{ effect, remedy string }
 
 // changesOfLogins finds the OAuth 2 and LDAP settings that may be affected. Whether they are depends on tokens, directories and providers,
 // which check-config cannot see.
-func changesOfLogins(cfg *config.Config) (all []accessChange) {
+func changesOfLogins(cfg *config.Config) (all []change) {
 	uses := func(backend string) bool {
 		return slices.ContainsFunc(cfg.Auth.Backends, func(b config.AuthBackend) bool { return b.Authn == backend || b.Authz == backend })
 	}
 	for _, o := range cfg.Auth.OAuth2.ResourceServers() {
 		if uses(config.BackendOAuth2) && o.Issuer != "" && o.AdditionalIssuers == "" {
-			all = append(all, accessChange{
+			all = append(all, change{
 				fmt.Sprintf("tokens for %s are refused unless their claim iss names the issuer %s", o.ResourceServer, o.Issuer),
 				"if your tokens have another name there, as Entra ID's of version 1 do, set " + config.AdditionalIssuersKey + " = NAME",
 			})
 		}
 	}
 	if l := cfg.Auth.LDAP; uses(config.BackendLDAP) && l.LookupAttribute != "" {
-		all = append(all, accessChange{
+		all = append(all, change{
 			fmt.Sprintf("LDAP users are refused unless exactly one entry below %s has their name as its %s", l.LookupBase, l.LookupAttribute),
 			"if clients log in under other names, set auth_ldap.dn_lookup_attribute = none",
 		})
 	}
 	if uses(config.BackendLDAP) && cfg.Auth.LDAP.HasVariableInPattern() {
-		all = append(all, accessChange{
+		all = append(all, change{
 			"in the pattern of an LDAP query, the value of a variable matches only itself",
 			"if such a value is meant as a pattern, write the pattern in place of the variable",
 		})
 	}
 	for _, p := range cfg.SignOnProviders() {
 		if p.ResourceParameter == "" && !p.BeginsAtProvider() {
-			all = append(all, accessChange{
+			all = append(all, change{
 				fmt.Sprintf("the console's sign-in for %s no longer sends the parameter resource", p.Resource),
 				"if the provider needs it, as AD FS does, set management.oauth_authorization_endpoint_params.resource = " + p.Resource,
 			})
@@ -76,10 +79,10 @@ func changesOfLogins(cfg *config.Config) (all []accessChange) {
 }
 
 // changesOfUsers finds the users whose tag protected had no effect.
-func changesOfUsers(s *state.State) (all []accessChange) {
+func changesOfUsers(s *state.State) (all []change) {
 	for _, u := range s.Users() {
 		if slices.Contains(u.Tags, rights.Protected) {
-			all = append(all, accessChange{
+			all = append(all, change{
 				fmt.Sprintf("the HTTP API no longer changes or deletes user '%s', who has the tag protected", u.Name),
 				"to allow such changes, remove the tag with rabbitmqctl set_user_tags",
 			})
@@ -98,10 +101,10 @@ func mayHavePolicymaker(cfg *config.Config, s *state.State, vhost string) bool {
 }
 
 // changesOfLimits finds the limits of virtual hosts that a policymaker may have set, and can no longer change.
-func changesOfLimits(cfg *config.Config, s *state.State) (all []accessChange) {
+func changesOfLimits(cfg *config.Config, s *state.State) (all []change) {
 	for _, l := range s.AllVhostLimits() {
 		if mayHavePolicymaker(cfg, s, l.Owner) {
-			all = append(all, accessChange{
+			all = append(all, change{
 				fmt.Sprintf("only an administrator can change the limits of vhost '%s'", l.Owner),
 				"if a policymaker sets the parameter vhost-limits, use a user with the tag administrator for that",
 			})
@@ -111,7 +114,7 @@ func changesOfLimits(cfg *config.Config, s *state.State) (all []accessChange) {
 }
 
 // changesOfParameters finds the shovels and upstreams that a policymaker may have set, and can no longer change.
-func changesOfParameters(cfg *config.Config, s *state.State) (all []accessChange) {
+func changesOfParameters(cfg *config.Config, s *state.State) (all []change) {
 	for _, v := range s.Vhosts() {
 		if !mayHavePolicymaker(cfg, s, v.Name) {
 			continue
@@ -125,7 +128,7 @@ func changesOfParameters(cfg *config.Config, s *state.State) (all []accessChange
 				// CheckURICredentials refuses an address that would log in with the node's key files or its access to the loopback interface.
 				if err := accounts.CheckURICredentials(cfg, u); err != nil {
 					effect := fmt.Sprintf("%s '%s' in vhost '%s' goes on, but only an administrator can change it", p.Component, p.Name, v.Name)
-					all = append(all, accessChange{effect, fmt.Sprintf("see its address %s: %v", u.Redacted(), err)})
+					all = append(all, change{effect, fmt.Sprintf("see its address %s: %v", u.Redacted(), err)})
 				}
 			}
 		}
@@ -134,10 +137,10 @@ func changesOfParameters(cfg *config.Config, s *state.State) (all []accessChange
 }
 
 // changesOfTopics finds the topic permissions that had no effect, because their exchange is a delayed one.
-func changesOfTopics(s *state.State) (all []accessChange) {
+func changesOfTopics(s *state.State) (all []change) {
 	for _, t := range s.TopicPermissions() {
 		if x, exists := s.Exchange(t.Vhost, t.Exchange); exists && x.Type == exchange.Delayed && declare.RoutesByTopic(x) {
-			all = append(all, accessChange{
+			all = append(all, change{
 				fmt.Sprintf("the topic permission of user '%s' for the delayed exchange '%s' in vhost '%s' takes effect", t.User, t.Exchange, t.Vhost),
 				fmt.Sprintf("to allow all routing keys, run rabbitmqctl clear_topic_permissions -p %q %q %q", t.Vhost, t.User, t.Exchange),
 			})
@@ -147,12 +150,12 @@ func changesOfTopics(s *state.State) (all []accessChange) {
 }
 
 // changesOfVariables finds the topic permissions in which the name of the user or the virtual host was read as a pattern.
-func changesOfVariables(s *state.State) (all []accessChange) {
+func changesOfVariables(s *state.State) (all []change) {
 	for _, t := range s.TopicPermissions() {
 		for _, v := range []struct{ variable, value string }{{"{username}", t.User}, {"{vhost}", t.Vhost}} {
 			used := strings.Contains(t.Write, v.variable) || strings.Contains(t.Read, v.variable)
 			if used && regexp.QuoteMeta(v.value) != v.value {
-				all = append(all, accessChange{
+				all = append(all, change{
 					fmt.Sprintf("in the topic permission of user '%s' for the exchange '%s' in vhost '%s', %s matches only the text '%s'",
 						t.User, t.Exchange, t.Vhost, v.variable, v.value),
 					"if that name is meant as a pattern, write the pattern in place of the variable with rabbitmqctl set_topic_permissions",

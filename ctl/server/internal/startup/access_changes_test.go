@@ -71,10 +71,7 @@ func TestStoredUsersLimitsAndVariablesThatMeetStricterRules(t *testing.T) {
 	expect := func(want ...string) {
 		t.Helper()
 		m.View(func(s *state.State) {
-			got := slices.Concat(changesOfUsers(s), changesOfLimits(cfg, s), changesOfVariables(s))
-			if !slices.EqualFunc(got, want, func(c accessChange, text string) bool { return strings.Contains(c.effect, text) }) {
-				t.Errorf("got %v, want %q", got, want)
-			}
+			wantChanges(t, slices.Concat(changesOfUsers(s), changesOfLimits(cfg, s), changesOfVariables(s)), want...)
 		})
 	}
 	m.Must(&state.SetVhostLimits{Vhost: "/", Limits: []state.Limit{{Name: state.LimitQueues, Value: 5}}})

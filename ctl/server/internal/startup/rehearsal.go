@@ -108,6 +108,16 @@ func rehearseStart(
 			"it will be locked out", "error", err)
 	}
 	warnOfAccessChanges(settings.Log, settings.Config, stored)
+	if err := rehearseWithMetadata(settings, stored, unread, definitions); err != nil {
+		return err
+	}
+	warnOfChangedDefaults(settings.Log, settings.Config, definitions, stored) // last, so that these lines do not bury an error
+	return nil
+}
+
+// rehearseWithMetadata brings the node up in the stored metadata, and tries the import of the definitions. unread is the error of reading
+// the metadata.
+func rehearseWithMetadata(settings broker.Config, stored *state.State, unread error, definitions []admin.Definition) error {
 	tolerated := slices.Clone(toleratedAtStart)
 	// the node may join a cluster that has the missing objects
 	if stored == nil && (unread != nil || len(settings.Peers) > 1 || settings.JoinOnly) {

@@ -30,6 +30,7 @@ type fake struct {
 	publishes       int                              // unpersisted
 	closed          int
 	purgesOfLost    int
+	consumed        []uint64       // the positions that were reported as acknowledged
 	lacksPriorities bool           // as a store of an earlier release does
 	read            func()         // called by Get; nil: nothing
 	markedAt        map[uint64]int // the length of log when a count was set; only death marks reach the next master
@@ -234,7 +235,10 @@ func (f *fake) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op, e
 	return queue.Op(f.append(fakeOp{kind: 'r', ranges: rs, reason: reason})), nil
 }
 
-func (f *fake) Consumed(uint64) error { return nil }
+func (f *fake) Consumed(seq uint64) error {
+	f.consumed = append(f.consumed, seq)
+	return nil
+}
 
 func (f *fake) ConfirmConsumed(uint64) {}
 

@@ -30,6 +30,7 @@ type rig struct {
 	cut      map[string]bool // no link to the master: messages wait
 	wires    map[string][]protocol.Message
 	underWay map[string][]protocol.Message // from the master to the nodes whose links are slow
+	sessions map[string]uint64             // of each node's last message to the master
 	settings queue.Settings
 	seen     []string // what channels and the owner were told
 	ids      map[string]uint64
@@ -49,7 +50,7 @@ func newRig(t *testing.T, opt queue.Options) *rig {
 	r := &rig{
 		t: t, opt: opt, proc: queue.New(opt), epoch: 1, master: "a", atts: map[string]*origin.Attachment{},
 		cut: map[string]bool{}, wires: map[string][]protocol.Message{}, ids: map[string]uint64{}, b: newFake(1, 100),
-		underWay: map[string][]protocol.Message{},
+		underWay: map[string][]protocol.Message{}, sessions: map[string]uint64{},
 	}
 	for _, n := range []string{"a", "b", "c"} {
 		r.atts[n] = origin.New(origin.Config{
@@ -139,7 +140,7 @@ func (r *rig) run() {
 			}
 			for len(r.wires[n]) > 0 && !r.cut[n] {
 				m := r.wires[n][0]
-				r.wires[n] = r.wires[n][1:]
+				r.wires[n], r.sessions[n] = r.wires[n][1:], m.Head().Session
 				r.must(r.proc.Handle(nid(n), m))
 				moved = true
 				if r.narrow {

@@ -3,6 +3,7 @@ package mirror
 import (
 	"fmt"
 	"iter"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -98,6 +99,14 @@ func (g *rig) must(err error) {
 	g.t.Helper()
 	if err != nil {
 		g.t.Fatal(err)
+	}
+}
+
+// wantEqual compares two values, and follows their pointers.
+func wantEqual[T any](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("%s: got %+v, want %+v", what, got, want)
 	}
 }
 

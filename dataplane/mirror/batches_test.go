@@ -1,0 +1,268 @@
+package mirror
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/RoaringBitmap/roaring/v2/roaring64"
+
+	"warren/dataplane/gm"
+	"warren/dataplane/mirror/internal/standing"
+	"warren/dataplane/storage/backingqueue"
+)
+
+// This file tests single rules of the two ends of a synchronisation, and of the other ways in which old messages reach a copy.
+
+func TestRunIsFullAtEachOfItsLimits(t *testing.T) {
+	limits := &Limits{AheadBatches: 2, AheadBytes: 100, UnstoredBytes: 500}
+	for _, c := range []struct {
+		run  syncRun
+		want bool
+	}{
+		{syncRun{unanswered: make([]batch, 1), ahead: 99, unstored: 499}, false},
+		{syncRun{unanswered: make([]batch, 2)}, true},
+		{syncRun{ahead: 100}, true},
+		{syncRun{unstored: 500}, true},
+	} {
+		wantEqual(t, "full", c.run.full(limits), c.want)
+	}
+	for cursor, want := range map[uint64]bool{4: true, 5: false} {
+		wantEqual(t, "an offer is due", (&syncRun{copying: true, cursor: cursor, baseline: 5}).waits(), want)
+	}
+}
+
+// withRun returns a master of nine messages that fills the mirror b up to position 7.
+func withRun(t *testing.T) (*Replica, *syncRun) {
+	g := alone(t, 9).a
+	r, run := g.rep, &syncRun{mirror: mB, id: 3, baseline: 7, copying: true, sent: 2, acked: 1, stored: 1}
+	run.reader = r.q.Cursor()
+	r.assignment.View.Members = []gm.Member{mA, mB, mC}
+	r.runs, r.joiners = map[gm.Member]*syncRun{mB: run}, map[gm.Member]joiner{mB: {baseline: 7}}
+	return r, run
+}
+
+func TestOnlyMessagesOfItsMirrorBelongToARun(t *testing.T) {
+	r, run := withRun(t)
+	wantEqual(t, "its own", r.runOf("b", 1, &syncMessage{epoch: 1, id: 3}) == run, true)
+	wantEqual(t, "of another node", r.runOf("c", 1, &syncMessage{epoch: 1, id: 3}), nil)
+	wantEqual(t, "of another incarnation", r.runOf("b", 2, &syncMessage{epoch: 1, id: 3}), nil)
+	wantEqual(t, "of another run", r.runOf("b", 1, &syncMessage{epoch: 1, id: 2}), nil)
+	steps := r.term.syncSteps
+	r.handleBatchAck(run, &syncMessage{number: 1, stored: 1})
+	wantEqual(t, "steps after an answer without news", r.term.syncSteps, steps)
+}
+
+func TestRunEndsWhenItsMirrorNeedsItNoMore(t *testing.T) {
+	for name, change := range map[string]func(*Replica){
+		"is no joiner":      func(r *Replica) { r.runs[mB].baseline = 0; clear(r.joiners) },
+		"is complete":       func(r *Replica) { r.joiners[mB] = joiner{baseline: 7, whole: true} },
+		"has joined anew":   func(r *Replica) { r.joiners[mB] = joiner{baseline: 8} },
+		"has left the view": func(r *Replica) { r.assignment.View.Members = []gm.Member{mA} },
+	} {
+		r, _ := withRun(t)
+		change(r)
+		wantEqual(t, "error", r.endFinishedRuns(), nil)
+		wantEqual(t, "runs after the mirror "+name, len(r.runs), 0)
+	}
+}
+
+func TestProgressIsThatOfTheFirstMirrorWithMostToGo(t *testing.T) {
+	r, run := withRun(t)
+	run.progress.Done = 2
+	r.runs[mC] = &syncRun{mirror: mC, baseline: 5, copying: true, reader: r.q.Cursor()}
+	p, _ := r.Syncing()
+	wantEqual(t, "done and to go", [2]uint64{p.Done, p.ToGo}, [2]uint64{2, 4})
+	_, _, err := r.drop(runsOf(1, 9))
+	wantEqual(t, "error", err, nil)
+	p, _ = r.Syncing()
+	wantEqual(t, "bytes to go in an empty queue", p.BytesAhead, 0)
+	wantEqual(t, "blocked without the policy", r.Blocked(), false)
+}
+
+func TestCancellationConcernsOnlyMirrorsThatAreBeingFilled(t *testing.T) {
+	r, _ := withRun(t)
+	r.joiners[mC] = joiner{baseline: 7}
+	_, err := r.CancelSync()
+	wantEqual(t, "error", err, nil)
+	wantEqual(t, "cancelled", [2]bool{r.joiners[mB].cancelled, r.joiners[mC].cancelled}, [2]bool{true, false})
+}
+
+// receiving returns a mirror with the baseline 4 that holds the positions 1 to 4, and is being synchronised.
+func receiving(t *testing.T, limits Limits) *rig {
+	g := newRig(t, mB, nil, release8(limits))
+	g.mirror(4)
+	g.sync()
+	g.rep.meta.baseline = 4
+	g.rep.applySyncStart(mA, &op{number: 1, members: []gm.Member{mB}})
+	return g
+}
+
+func TestOfferEndsAtItsLimitOrAtTheBaseline(t *testing.T) {
+	for limit, want := range map[int][2]uint64{2: {3, 2}, 3: {4, 3}, 9: {4, 3}} {
+		g := receiving(t, Limits{OfferMessages: limit})
+		g.rep.offerStep()
+		g.must(decodeSync(g.synced[0].payload, func(m *syncMessage) (bool, error) {
+			wantEqual(t, "end and number of positions", [2]uint64{m.to, m.held.GetCardinality()}, want)
+			return false, nil
+		}, nil))
+	}
+}
+
+func TestBatchMustStayBelowTheBaseline(t *testing.T) {
+	g := receiving(t, Limits{})
+	in := g.rep.incoming
+	_, dropErr := g.rep.beginBatch("a", 1, &syncMessage{epoch: in.epoch, id: in.id, number: 1, gone: runsOf(4, 4)}, 0)
+	storeErr := g.rep.storeBatchEntry(&backingqueue.Entry{Seq: 4})
+	if !errors.Is(dropErr, ErrDefect) || !errors.Is(storeErr, ErrDefect) {
+		t.Errorf("dropping and storing the baseline give %v and %v", dropErr, storeErr)
+	}
+}
+
+func TestMessageThatWasDeliveredMeanwhileIsStoredWithItsMark(t *testing.T) {
+	g := receiving(t, Limits{})
+	_, _, err := g.rep.drop(runsOf(1, 3))
+	g.must(err)
+	g.hear(mA, encodeDelivered(runsOf(2, 2)))
+	for seq, want := range map[uint64]bool{1: false, 2: true, 3: true} {
+		g.must(g.rep.storeBatchEntry(&backingqueue.Entry{Seq: seq, Delivered: seq == 3}))
+		wantEqual(t, "mark", g.rep.q.Delivered(seq), want)
+	}
+}
+
+func TestFullMirrorStillTakesABatchThatOnlyDrops(t *testing.T) {
+	g := receiving(t, Limits{})
+	g.rep.cfg.MayFill = func(int) bool { return false }
+	in := g.rep.incoming
+	_, err := g.rep.beginBatch("a", 1, &syncMessage{epoch: in.epoch, id: in.id, number: 1, gone: runsOf(1, 1)}, 10)
+	g.must(err)
+	g.holds("after the batch", 2, 3, 4)
+}
+
+func TestOfferOfOnlyBackfilledMessagesIsRecognised(t *testing.T) {
+	for lowest, want := range map[uint64]bool{0: false, 5: true, 6: false} {
+		r := &Replica{term: term{second: secondCopies{lowest: lowest}}}
+		wantEqual(t, "only backfilled", r.onlyBackfilled(roaring64.BitmapOf(5, 6)), want)
+	}
+}
+
+func TestOnlyAMessageThatIsHeldAndThatNoMirrorHasIsBackfilled(t *testing.T) {
+	g := alone(t, 3).a
+	_, _, err := g.rep.drop(runsOf(1, 1))
+	g.must(err)
+	g.rep.term.second.from, g.sent = 3, nil
+	for seq, want := range []int{0, 1, 1} {
+		g.must(g.rep.sendBackfill(&waiting{end: uint64(seq) + 2}))
+		wantEqual(t, "broadcasts", len(g.sent), want)
+	}
+}
+
+func TestOnlyAMessageThatIsAbsentAndWantedIsFoundByItsAcknowledgement(t *testing.T) {
+	g := alone(t, 3).a
+	g.meetDamage(2)
+	g.rep.meta.lost.wanted = runsOf(1, 2)
+	for seq, want := range []uint64{0, 1, 1} {
+		g.must(g.rep.Backing().Consumed(uint64(seq) + 1))
+		wantEqual(t, "found", g.rep.meta.lost.found, want)
+	}
+	wantEqual(t, "removal for the mirrors", g.lastOf(opRemove).ranges, runsOf(2, 2))
+}
+
+func TestReadErrorOtherThanDamageStopsTheMaster(t *testing.T) {
+	g := alone(t, 1).a
+	if err := g.rep.handleReadError(backingqueue.ErrFatal); !errors.Is(err, backingqueue.ErrFatal) {
+		t.Errorf("the error is %v", err)
+	}
+	g.role(Expelled)
+}
+
+func TestMirrorThatMissesTheStreamGivesNoLostMessage(t *testing.T) {
+	g := newRig(t, mB, nil)
+	g.mirror(1)
+	g.rep.copyState.AwaitBaseline()
+	g.rep.answerWant(mA.Node, mA.Incarnation, &syncMessage{epoch: 1, gone: runsOf(1, 1)})
+	g.must(decodeSync(g.synced[0].payload, func(m *syncMessage) (bool, error) {
+		wantEqual(t, "messages", m.count, 0)
+		return false, nil
+	}, nil))
+}
+
+func TestSynchronisedMirrorIsAskedOnlyAfterItHasAllBroadcasts(t *testing.T) {
+	g := askingForSecond(t)
+	g.full = true
+	g.must(g.rep.broadcastControl(encodeNeedPosition()))
+	g.rep.retrieve(mB, runsOf(2, 2))
+	wantEqual(t, "broadcast that it must have", g.rep.retrievals[mB].after, g.rep.term.last+1)
+	wantEqual(t, "something is unannounced", g.rep.hasUnannouncedRecoveries(), false)
+	sent := len(g.reports)
+	g.must(g.rep.pauseRetrievals(mB.Node, mB.Incarnation))
+	wantEqual(t, "reports after a retrieval that has brought nothing", len(g.reports), sent)
+}
+
+func TestRetrievalGoesOnWhilePositionsAreLeft(t *testing.T) {
+	g := askingMaster(t, 1, 3)
+	v := g.rep.retrievals[mB]
+	v.later = runsOf(7, 7)
+	g.must(g.rep.endFound(mB, v, 1))
+	wantEqual(t, "retrievals", len(g.rep.retrievals), 1)
+}
+
+func TestCopyIsDrainedOnceItsFirstMessageIsAtTheEnd(t *testing.T) {
+	g := alone(t, 3).a
+	g.meetDamage(3)
+	_, _, err := g.rep.drop(runsOf(1, 1))
+	g.must(err)
+	for end, want := range map[uint64]bool{2: true, 3: false} {
+		removed, err := g.rep.removedAllBelow(end)
+		g.must(err)
+		wantEqual(t, "all is removed", removed, want)
+	}
+}
+
+func TestCopyWithUnknownGapsNotesThemEachTimeItJoins(t *testing.T) {
+	for _, unknownGaps := range []bool{false, true} {
+		g := returning(t)
+		g.rep.meta.unreconciled, g.rep.meta.baselineKnown = true, false
+		g.rep.copyState = standing.Open(standing.Disk{UnknownPositions: unknownGaps})
+		g.rep.self, g.rep.view = mB, gm.View{Members: []gm.Member{mA, mB}}
+		before := g.rep.q.Last()
+		g.must(g.rep.joined(nil))
+		wantEqual(t, "the meta is written", g.rep.q.Last() > before, unknownGaps)
+	}
+}
+
+func TestOnlyAMirrorThatIsBeingFilledWritesItsMetaAtItsEnd(t *testing.T) {
+	for _, c := range []struct {
+		role                            Role
+		following, unreconciled, writes bool
+	}{{Slave, true, true, true}, {Slave, true, false, false}, {Slave, false, true, false}, {Promoting, true, true, false}} {
+		g := newRig(t, mB, nil)
+		g.mirror(1)
+		g.rep.role, g.rep.meta.unreconciled = c.role, c.unreconciled
+		if !c.following {
+			g.rep.copyState.AwaitBaseline()
+		}
+		before := g.rep.q.Last()
+		g.rep.End()
+		wantEqual(t, "the meta is written", g.rep.q.Last() > before, c.writes)
+	}
+}
+
+func TestReopenedOriginKeepsItsIdentityWhenItsOldEntryCloses(t *testing.T) {
+	var table originTable
+	table.load([]backingqueue.Origin{{Ref: 1, ID: chX}, {Ref: 2, ID: chX}})
+	newer := table.find(chX)
+	table.drop(table.byRef[1])
+	wantEqual(t, "origin", table.find(chX), newer)
+	table.drop(newer)
+	wantEqual(t, "origin after its end", table.find(chX), nil)
+}
+
+func TestNoReferenceIsUsedBeforeTheDiskKnowsIt(t *testing.T) {
+	g := newRig(t, mB, nil)
+	for ref := uint64(1); ref < 9; ref++ {
+		g.must(g.rep.open(ref, 0, backingqueue.OriginID{Node: "x", Channel: ref}))
+		stored, err := decodeMeta(g.rep.q.Meta())
+		g.must(err)
+		wantEqual(t, "the stored next reference is higher", stored.nextRef > ref, true)
+	}
+}

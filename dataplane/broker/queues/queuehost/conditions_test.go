@@ -1,0 +1,243 @@
+package queuehost
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"warren/dataplane/mirror"
+	"warren/dataplane/origin"
+	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/store"
+	"warren/metadata/state"
+)
+
+// This file tests the conditions under which a copy moves, is repaired, is trusted or is read.
+
+func TestFailedCopyIsOpenedAgainOnceItIsOutOfTheViewOrAlone(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(*state.Queue)
+		want   bool
+	}{
+		{"it is in the view", func(*state.Queue) {}, false},
+		{"it is joining", func(q *state.Queue) { q.Members[0].State, q.Members[2].State = state.MemberJoining, state.MemberUp }, true},
+		{"another incarnation is in the view", func(q *state.Queue) { q.Members[0].Incarnation++ }, true},
+		{"it is alone", func(q *state.Queue) { q.Members = q.Members[:1] }, true},
+	} {
+		own := loneCopy()
+		c.change(own.q)
+		wantEqual(t, "it may be opened when "+c.name, (&failure{c: own}).out(), c.want)
+	}
+}
+
+func TestAttachShowsActivityOnlyWithPublishersOrConsumers(t *testing.T) {
+	both := &protocol.Attach{Origins: make([]protocol.AttachOrigin, 1), Consumers: make([]protocol.Consumer, 1)}
+	wantEqual(t, "activity", []bool{showsClientActivity(&protocol.Attach{}), showsClientActivity(both)}, []bool{false, true})
+}
+
+func TestLossyMirrorStaysOutOnlyOfAQueueThatCanSpareIt(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		spare, h := w.record(w.mirroredQueue(1)), loneCopy().host
+		needed := *spare
+		needed.Members = slices.DeleteFunc(slices.Clone(spare.Members), func(m state.Member) bool { return m.Node == "b" })
+		s := &suspects{host: h}
+		wantEqual(t, "a node without a record stays out", s.keepOut(spare, "c"), false)
+		h.cfg.HasLossyLinks = func(node string) bool { return node == "c" }
+		s.byNode = map[string]*suspect{"c": {measuring: true}}
+		got := []bool{s.keepOut(spare, "c"), s.keepOut(&needed, "c"), s.keepOut(spare, "b")}
+		wantEqual(t, "a spare, a needed and a sound mirror stay out", got, []bool{true, false, false})
+	})
+}
+
+func TestSuspectIsMeasuredAgainstTheLoadSinceItBecameOne(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		h := w.nodes[0].host
+		time.Sleep(time.Second)
+		sent, _ := h.cfg.Peers.Traffic()
+		one := &suspect{since: h.uptime() - 2*time.Second, sent: sent - 10}
+		h.suspects.measure("b", one)
+		wantEqual(t, "bytes a second", one.capacity.Load, 5)
+	})
+}
+
+func TestEmptyStoreIsACompleteCopyOnlyIfNothingElseExplainsIt(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		q := w.declare(a, "q")
+		w.synced(q, 1)
+		w.kill(a)
+		st, err := store.Open(store.Options{Dir: "/data", FS: newDisk(), Passive: true})
+		w.must(err)
+		defer func() { w.must(st.Close()) }()
+		for i, c := range []struct {
+			name   string
+			change func(c *queueCopy)
+			want   bool
+		}{
+			{"the store cannot tell since when it is complete", func(*queueCopy) {}, false},
+			{"nothing explains it", func(*queueCopy) { st.Begin(1, 0) }, true},
+			{"the record does not vouch for it", func(c *queueCopy) { c.host.cfg.Self.Name = "b" }, false},
+			{"the queue is transient", func(c *queueCopy) { c.q.Durable = false }, false},
+			{"the node has run on another store", func(c *queueCopy) { c.host.cfg.OutdatedBefore = func() uint64 { return 1 << 60 } }, false},
+			{"the queue was undeleted", func(c *queueCopy) { c.q.Undeletions = 1 }, false},
+			{"it has stored something", func(c *queueCopy) { w.storeMeta(st, c.id) }, false},
+			{"it was set aside", func(c *queueCopy) {
+				w.storeMeta(st, c.id)
+				_, err := st.SetAside(c.id)
+				w.must(err)
+			}, false},
+		} {
+			own := loneCopy()
+			own.id, own.q = backingqueue.ID(100+i), new(*w.record(q))
+			own.host.cfg.Self, own.host.cfg.Store = a.id, st
+			own.durable.Store(true) // keeps the store from posting to an actor that does not exist
+			c.change(own)
+			_, err := own.openStore()
+			w.must(err)
+			wantEqual(t, "the copy is complete if "+c.name, own.unwritten, c.want)
+			w.must(own.store.Close())
+		}
+	})
+}
+
+// storeMeta makes a closed queue in a store that holds only a meta.
+func (w *world) storeMeta(st *store.Store, id backingqueue.ID) {
+	q, _, err := st.Open(id, backingqueue.Options{Durable: true})
+	w.must(err)
+	_, err = q.SetMeta([]byte{1})
+	w.must(errors.Join(err, q.Close()))
+}
+
+func TestReadingIsValidOnlyInItsTermAndOnItsUndamagedStore(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		q := w.mirroredQueue(1)
+		reading := func(c *queueCopy) *storeReading {
+			r := &storeReading{c: c, store: c.replica.Store()}
+			r.horizon.Epoch = c.q.Epoch
+			return r
+		}
+		w.nodes[1].inCopy(q, func(c *queueCopy) { wantEqual(t, "valid at a mirror", reading(c).isStillValid(), false) })
+		w.nodes[0].inCopy(q, func(c *queueCopy) {
+			wantEqual(t, "the master serves", reading(c).masterServes(), true)
+			otherStore, otherTerm := reading(c), reading(c)
+			otherStore.store = nil
+			otherTerm.horizon.Epoch++
+			wantEqual(t, "of another store and another term", []bool{otherStore.masterServes(), otherTerm.masterServes()}, []bool{false, false})
+			c.damage.reported.Store(true)
+			wantEqual(t, "valid after damage", reading(c).isStillValid(), false)
+			c.damage.reported.Store(false)
+		})
+	})
+}
+
+func TestMasterIsHandedToThePreferredMirrorUnlessAMoveToItHasFailed(t *testing.T) {
+	for _, c := range []struct{ preferred, abandonedTo, want string }{{"c", "", "c"}, {"c", "c", "b"}, {"c", "b", "c"}} {
+		inWorld(t, 3, func(t *testing.T, w *world) {
+			q := w.mirroredQueue(1)
+			w.nodes[0].inCopy(q, func(own *queueCopy) {
+				if h := &own.moves.handover; c.abandonedTo != "" {
+					h.abandoned, h.abandonedTo, h.abandonedEpoch = "no receipt", c.abandonedTo, own.q.Epoch
+				}
+				wantEqual(t, "error", own.moves.handOverTo(c.preferred, own.host.takesMasters), nil)
+			})
+			w.until("the master has moved", func() bool { return w.record(q).Master != w.nodes[0].id.Name })
+			wantEqual(t, "master", w.record(q).Master, c.want)
+		})
+	}
+}
+
+func TestHandoverIsUnderWayDuringAMoveOrAStop(t *testing.T) {
+	got := []bool{(&handover{}).underWay(), (&handover{to: "b"}).underWay(), (&handover{nodeStopping: true}).underWay()}
+	wantEqual(t, "under way", got, []bool{false, true, true})
+}
+
+func TestMasterWithOutdatedMetadataDoesNotAct(t *testing.T) {
+	var stale atomic.Bool
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		q := w.mirroredQueue(1)
+		for _, c := range []struct{ leased, stale, want bool }{{true, true, false}, {false, false, false}, {true, false, true}} {
+			a.lease(w.nodes[1], c.leased)
+			stale.Store(c.stale)
+			a.inCopy(q, func(own *queueCopy) { wantEqual(t, "it may act", own.leases.check(), c.want) })
+		}
+	}, func(c *Config) { c.MetadataStale = stale.Load })
+}
+
+func TestFurtherRecordDoesNotLengthenTheWaitOfAFallback(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		b := w.nodes[1]
+		q := w.mirroredQueue(1)
+		for _, step := range []struct {
+			pause     time.Duration
+			proposals int
+		}{{b.host.cfg.RecoveryWait - time.Second, 0}, {time.Second, 1}} {
+			b.inCopy(q, func(c *queueCopy) {
+				c.entry.stop()
+				c.entry.proposeFallbackPromotion()
+			})
+			time.Sleep(step.pause)
+			synctest.Wait()
+			wantEqual(t, "proposals", proposed[*state.PromoteMirror](w), step.proposals)
+		}
+	})
+}
+
+func TestPurgeIsRecordedOnlyIfACopyCouldUndoIt(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		q := w.mirroredQueue(1)
+		w.nodes[0].inCopy(q, func(c *queueCopy) {
+			wantEqual(t, "number of a purge that needs no record", c.RecordPurge(), 0)
+			c.dismissReserve()
+			wantEqual(t, "it dismisses a reserve that does not exist", c.dismissing, false)
+		})
+	})
+}
+
+func TestSuspendedMasterStaysMasterUntilItIsDeposed(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		q := w.declare(w.nodes[0], "q")
+		w.synced(q, 1)
+		w.nodes[0].inCopy(q, func(c *queueCopy) {
+			env{c}.Resigned(mirror.Suspended)
+			wantEqual(t, "master during a move", c.master.Load(), true)
+			env{c}.Resigned(mirror.Deposed)
+			wantEqual(t, "master afterwards", c.master.Load(), false)
+			wantEqual(t, "its figures are known", c.figures().Known, false)
+		})
+	})
+}
+
+func TestQuarantinedMessagesAreGivenBackOnceWhenTheFlagIsEnabled(t *testing.T) {
+	var calls atomic.Int32
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		h := w.nodes[0].host
+		h.featureRelease8Enabled.Store(false)
+		h.FollowFlags(state.New())
+		wantEqual(t, "calls without the flag", calls.Load(), 0)
+		w.View(h.FollowFlags)
+		w.View(h.FollowFlags)
+		wantEqual(t, "calls", calls.Load(), 1)
+	}, func(c *Config) { c.GiveBack = func() { calls.Add(1) } })
+}
+
+func TestPoisonMessageIsNamedOnlyWithTheFlag(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		q := w.declare(a, "q")
+		w.fill(a, q, 1)
+		a.consume(q, origin.Consume{Tag: "c"})
+		synctest.Wait()
+		id := a.deliveries(q)[0].ID
+		a.attachment(q).do(func(core *origin.Attachment) { core.Requeue(channel, []uint64{id}) })
+		for want, enabled := range []bool{false, true} {
+			a.host.featureRelease8Enabled.Store(enabled)
+			wantEqual(t, "position", w.figures(q).ConsumerProgress.PoisonSeq, uint64(want))
+		}
+	})
+}

@@ -238,3 +238,49 @@ func TestOnlyAnOriginWithoutNodeAndQueueIsARestore(t *testing.T) {
 	wantEqual(t, "a restore", queue.IsRestore(restoreID), true)
 	wantEqual(t, "a dead letter", queue.IsRestore(letterID), false)
 }
+
+// A Flush that leaves deliveries undone has not given every message its chance, so it must neither trim the queue nor forget them.
+func TestWaitingPublishDoesNotHideThatDeliveriesAreLeft(t *testing.T) {
+	r := newRig(t, queue.Options{Limits: queue.Limits{FlushDeliveries: 1}})
+	r.fill("a b c")
+	r.set(queue.Settings{Majority: true})
+	r.proc.SetInSync(false)
+	r.pub("b", 1, "waits")
+	r.direct("c", &protocol.Call{Op: protocol.OpConsume, Consumer: protocol.Consumer{ID: 1}})
+	for range 2 {
+		_, more, err := r.proc.Flush(true, held)
+		r.must(err)
+		wantEqual(t, "another Flush is needed", more, true)
+	}
+}
+
+func TestClassicQueueIgnoresTheNotesOfConsumers(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.fill("a")
+	r.get("c", 1)
+	r.atts["c"].Annotate(ch(1), r.ids["ca"], []byte("note"))
+	r.requeue("c", 1, "a")
+	r.get("c", 1)
+	wantEqual(t, "properties", r.call.Get.Message.Properties, nil)
+}
+
+func TestRestoreHasRoomInAStreamUpToItsRetention(t *testing.T) {
+	const each = 2 + queue.RetainedOverhead
+	r := streamOf(t, queue.Limits{}, "aa")
+	restore := r.beginRestore(false)
+	for most, want := range map[int64]int{3 * each: 2, 3*each - 1: 1} {
+		r.set(queue.Settings{Retention: queue.Retention{MaxBytes: limit(most)}})
+		wantEqual(t, "messages that fit", restore.RoomFor(backup("bb cc dd")), want)
+	}
+}
+
+func TestQueueThatCountsAtReturnsRaisesNoDoubtLineAtAFailover(t *testing.T) {
+	r := newRig(t, queue.Options{Attempts: inBody{}})
+	r.fill("a")
+	r.doubt = true
+	r.failover("a", len(r.b.log), false)
+	r.get("c", 1)
+	r.atts["c"].MarkUnseen(ch(1), r.idsOf("c", []string{"a-0"}))
+	r.requeue("c", 1, "a-0")
+	wantEqual(t, "doubt line", r.b.Returns(queue.DoubtMarkerPosition), 0)
+}

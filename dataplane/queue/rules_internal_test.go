@@ -502,3 +502,16 @@ func TestOnlyARequeueByAConsumerIsAnAnswer(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyWhatAClientsConsumerSettlesShowsARegularConsumer(t *testing.T) {
+	for _, c := range []struct {
+		delivery unacked
+		want     int64
+	}{{unacked{consumer: &consumer{}}, 1}, {unacked{consumer: &consumer{}, carried: true}, 0}, {unacked{}, 0}} {
+		p := servingProcess(Options{})
+		p.noteSettled(1, &c.delivery, &protocol.Ack{Outcome: protocol.Acked})
+		if got := p.progress.consumerPresence.settled; got != c.want {
+			t.Errorf("%+v: %d messages count, want %d", c.delivery, got, c.want)
+		}
+	}
+}

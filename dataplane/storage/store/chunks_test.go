@@ -156,3 +156,27 @@ func TestWindowCountsAgainstThePoolUpToItsLargestSize(t *testing.T) {
 		}
 	}
 }
+
+// The first messages of two files lie at the same offset.
+func TestWindowServesOnlyItsOwnFile(t *testing.T) {
+	withIdleStore(t, smallTotal, func(r *idleStore) {
+		for seq := uint64(2); seq <= 3; seq++ {
+			r.must(r.s.j.RotateAndFlush())
+			r.fill(r.q, seq, 1, 100)
+		}
+		r.flush()
+		h := r.q.(*handle)
+		for seq := uint64(2); seq <= 3; seq++ {
+			it, _ := h.q.idx.get(seq)
+			var e backingqueue.Entry
+			r.must(h.load(&h.readerState, seq, it.slot, &e))
+			wantEqual(r, "position", e.Seq, seq)
+		}
+	})
+}
+
+func TestMemoryOfTheMachineIsKnown(t *testing.T) {
+	if got := machineMemory(); got <= 0 || MemoryTotal() > got {
+		t.Errorf("the machine has %d bytes, of which the process may use %d", got, MemoryTotal())
+	}
+}

@@ -176,3 +176,24 @@ func TestPendingWritesAreNotFree(t *testing.T) {
 		wantEqual(r, "free space", r.d.free.Load(), 20*mib-unwritten)
 	})
 }
+
+func TestMoveIntoQuarantineIsPromisedTheSizeOfItsNextSegment(t *testing.T) {
+	withIdleStore(t, smallTotal, func(r *idleStore) {
+		r.retireAll()
+		q := r.q.(*handle).q
+		m := &asideMover{s: r.s, q: q, progress: moveProgress{entry: backingqueue.Entry{Seq: 1}}}
+		r.must((&moveRound{s: r.s}).addSourceOf(m))
+		wantEqual(r, "promised bytes", r.d.moving.Load(), q.segs.Files()[0].Size)
+	})
+}
+
+func TestMoveIntoQuarantineMakesAPackOfAJournalFileFirst(t *testing.T) {
+	withIdleStore(t, smallTotal, func(r *idleStore) {
+		r.usePacks()
+		round := &moveRound{s: r.s}
+		r.must(round.addSourceOf(&asideMover{s: r.s, q: r.q.(*handle).q, progress: moveProgress{entry: backingqueue.Entry{Seq: 1}}}))
+		p := r.s.packs.Files()[0]
+		wantEqual(r, "sources", round.sources, []moveSource{{file: p.ID}})
+		wantEqual(r, "promised bytes", r.d.moving.Load(), copySize(p))
+	})
+}

@@ -241,3 +241,100 @@ func TestPoisonMessageIsNamedOnlyWithTheFlag(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyTheLatestPurgeIsProposedAgainAfterAFailure(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		q := w.declare(w.nodes[0], "q")
+		w.synced(q, 1)
+		w.Fail(func(state.Command) error { return errors.New("no leader") })
+		for number, want := range []int{1, 3} {
+			w.nodes[0].inCopy(q, func(c *queueCopy) {
+				c.purges = 1
+				c.notePurge(uint64(number), &state.NotePurge{Queue: c.q.ID})
+			})
+			time.Sleep(retryPause * 3 / 2)
+			wantEqual(t, "proposals", proposed[*state.NotePurge](w), want)
+		}
+	})
+}
+
+func TestMeasurementOfASuspectIsRenewedWhenItIsTooOld(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		q, h := w.record(w.mirroredQueue(1)), w.nodes[0].host
+		for age, renewed := range map[time.Duration]bool{capacityAge: false, capacityAge + 1: true} {
+			h.suspects.add("c")
+			one := h.suspects.byNode["c"]
+			before := h.uptime() - age
+			one.measured = before
+			h.suspects.keepOut(q, "c")
+			w.until("no measurement is under way", func() bool { return !one.measuring })
+			wantEqual(t, "it is measured again", one.measured != before, renewed)
+		}
+	})
+}
+
+// A ring that clients have used stays watched as such while it is busy. One that they have not is watched less often.
+func TestBusyRingKeepsHowItIsWatched(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		w.SetPolicy("^q$", patientlyMirrored)
+		q := w.declare(a, "q")
+		w.synced(q, 2)
+		heal := w.nodes[1].disk.hang()
+		defer heal()
+		a.publish(q, "waits")
+		time.Sleep(11 * time.Second) // the publish gives the copy priority for ten seconds
+		a.inCopy(q, func(c *queueCopy) {
+			for before, want := range map[watchLevel]watchLevel{notWatched: watchedUnused, watchedUsed: watchedUsed} {
+				c.stall.setWatchLevel(before)
+				c.stall.endBatch()
+				wantEqual(t, "how it is watched", c.stall.watchLevel, want)
+			}
+		})
+	})
+}
+
+func TestMasterThatWaitsForOldLeasesAwaitsItsRing(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		q := w.mirroredQueue(1)
+		for _, n := range w.nodes[1:] {
+			n.set(func(n *node) { n.granted = time.Now().Add(time.Second) })
+		}
+		w.kill(w.nodes[0])
+		next := w.nodes[slices.IndexFunc(w.nodes, func(n *node) bool { return n.id.Name == w.record(q).Master })]
+		time.Sleep(time.Second / 2)
+		wantEqual(t, "nodes that the promotion awaits", len(next.host.AwaitedNodes()), 2)
+		w.synced(q, 2)
+		w.until("no node is awaited", func() bool { return next.host.AwaitedNodes() == nil })
+	})
+}
+
+func TestFiguresOfAnEmptyQueueAreNotCachedWhileItsRatesChange(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		q := w.declare(a, "q")
+		w.fill(a, q, 1)
+		a.get(q)
+		a.inCopy(q, func(c *queueCopy) {
+			c.cacheIdleFigures()
+			wantEqual(t, "cached figures", c.idle.Load(), nil)
+		})
+	})
+}
+
+func TestCopyThatWasNeverWrittenSaysSoOnceAndWaitsForTheOthers(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		q := w.mirroredQueue(1)
+		w.kill(w.nodes...)
+		w.nodes[1].disk = newDisk()
+		st, err := store.Open(store.Options{Dir: "/data", FS: w.nodes[1].disk, Passive: true})
+		w.must(err)
+		st.Begin(1, 0)
+		w.must(st.Close())
+		w.restart(1)
+		w.until("the record knows", func() bool { return w.record(q).IsUnwritten("b") })
+		time.Sleep(time.Second)
+		wantEqual(t, "reports", proposed[*state.MirrorUnsynchronised](w), 1)
+		wantEqual(t, "status", w.record(q).Status, state.QueueDown)
+	})
+}

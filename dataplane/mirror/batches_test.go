@@ -266,3 +266,13 @@ func TestNoReferenceIsUsedBeforeTheDiskKnowsIt(t *testing.T) {
 		wantEqual(t, "the stored next reference is higher", stored.nextRef > ref, true)
 	}
 }
+
+func TestMirrorSyncsAtOnceAfterEnoughBytesOrEnoughBatches(t *testing.T) {
+	g := receiving(t, Limits{StoreBytes: 100, StoreBatches: 3})
+	syncs, in := g.countSyncs(), g.rep.incoming
+	for _, bytes := range []int{99, 1, 1, 1, 1} {
+		in.batch, in.to = in.batch+1, 1
+		g.rep.endBatch(bytes)
+	}
+	wantEqual(t, "syncs", syncs.asked, "soon now soon soon now ")
+}

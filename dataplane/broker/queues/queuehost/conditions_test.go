@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"warren/dataplane/base/memory"
 	"warren/dataplane/mirror"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
@@ -336,5 +337,50 @@ func TestCopyThatWasNeverWrittenSaysSoOnceAndWaitsForTheOthers(t *testing.T) {
 		time.Sleep(time.Second)
 		wantEqual(t, "reports", proposed[*state.MirrorUnsynchronised](w), 1)
 		wantEqual(t, "status", w.record(q).Status, state.QueueDown)
+	})
+}
+
+func TestPublishWaitsForConsumersAfterAPlannedMoveRatherThanOverflow(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a, b := w.nodes[0], w.nodes[1]
+		w.SetPolicy("^q$", `{"ha-mode":"all","max-length":1}`)
+		q := w.declare(a, "q")
+		w.synced(q, 2)
+		a.consume(q, origin.Consume{Tag: "c", Prefetch: 1})
+		w.fill(a, q, 1)
+		a.inCopy(q, func(c *queueCopy) { wantEqual(t, "error", c.moves.to("b"), nil) })
+		w.until("b is master", func() bool { return w.isActingMaster(q) == b })
+		w.fill(a, q, 1)
+		a.publish(q, "one too many")
+		time.Sleep(100 * time.Millisecond)
+		wantEqual(t, "publishes that wait", w.figures(q).PublishesWaiting, 1)
+	})
+}
+
+func TestRejectionsAreUnansweredOnlyIfNoConsumerHasRejected(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		q := w.declare(a, "q")
+		w.fill(a, q, 13)
+		for range 13 {
+			time.Sleep(5 * time.Second)
+			a.reject(q)
+		}
+		if run := w.figures(q).Rejections; run == nil || run.Unanswered {
+			t.Errorf("the run of rejections is %+v, want an answered one", run)
+		}
+	})
+}
+
+func TestOnlyABatchAboveTheLimitNeedsMemory(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		q := w.declare(w.nodes[0], "q")
+		w.nodes[0].inCopy(q, func(c *queueCopy) {
+			c.permits.room[forSync].ticket = &memory.Ticket{} // the copy waits for the pool
+			for above, want := range []mirror.Verdict{mirror.Proceed, mirror.Pause} {
+				wantEqual(t, "verdict", c.transfers.Admit(mirror.Transfer{Run: 1}, c.host.cfg.MirrorLimits.BatchBytes+above), want)
+			}
+			c.permits.room[forSync].ticket = nil
+		})
 	})
 }

@@ -175,6 +175,25 @@ func TestStagedPromotionWaitsForACompleteCopyThatAnswers(t *testing.T) {
 	})
 }
 
+// The master's crash costs the cluster its majority, so nothing can be promoted before the master's node is back.
+func TestStagedMasterThatRestoresTheMajorityKeepsItsQueue(t *testing.T) {
+	inThree(t, usual, `{"max-length":1000}`, func(t *testing.T, c *Cluster, leader, master, other *Node) {
+		publish(t, master.channel(), "q", 0, 10)
+		must(t, setPolicy(leader, `{"ha-mode":"all"}`))
+		time.Sleep(time.Second)
+		other.Kill()
+		time.Sleep(4 * time.Second)
+		master.Kill()
+		time.Sleep(2 * time.Second)
+		master.Start()
+		time.Sleep(10 * time.Second)
+		leader.holdsInAll("q", 10)
+		if lossy := c.witness.lossyPromotions(); len(lossy) > 0 {
+			t.Errorf("the promotions with a loss are %q", lossy)
+		}
+	})
+}
+
 func TestStagedWaitForACompleteCopyIsBounded(t *testing.T) {
 	withOnlyCompleteCopy(t, func(t *testing.T, c *Cluster, other *Node, _ func()) {
 		half := other.conf.Timing.RecoveryWait / 2

@@ -29,6 +29,9 @@ func records(down []downVerdict) (all []state.DownNode) {
 // queues of those nodes. It first claims each incarnation (claimTask), and skips those for which such a proposal is under way. A failure is
 // logged, and the next tick decides anew.
 func (d *Detector) declare(down []downVerdict) {
+	if len(down) == 0 || !d.mayCommitNow(down) {
+		return
+	}
 	down = slices.DeleteFunc(down, func(n downVerdict) bool { return !d.claimTask(n.place()) })
 	if len(down) == 0 {
 		return
@@ -51,4 +54,12 @@ func (d *Detector) declare(down []downVerdict) {
 	if !ok {
 		release()
 	}
+}
+
+// mayCommitNow applies core.leavesMajority to the present evidence.
+func (d *Detector) mayCommitNow(down []downVerdict) bool {
+	g := d.group()
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return d.core.leavesMajority(d.cfg.Clock(), g, down)
 }

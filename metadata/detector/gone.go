@@ -34,6 +34,8 @@ func (d *Detector) FindFailed(ctx context.Context, up []state.NodeIncarnation) [
 		news := d.heard // closed when the next heartbeat arrives
 		d.mu.RUnlock()
 		down, open := d.classify(then, up)
+		// A restarted node can vote before its first heartbeat arrives. The verdict on its former incarnation must wait for that heartbeat.
+		open = open || (len(down) > 0 && !d.mayCommitNow(down))
 		if !open || !retry.SleepOr(ctx, gonePoll, news) {
 			return records(down)
 		}

@@ -166,6 +166,22 @@ func (c *core) down(now time.Duration, of state.NodeIncarnation, why cause) down
 	}}
 }
 
+// leavesMajority reports whether enough voters run to commit the verdicts now. Otherwise the leader must not propose them. They would stay in its
+// log, and take effect just when a failed node has returned, so that a queue might be promoted with a loss although its complete copy is back.
+func (c *core) leavesMajority(now time.Duration, g group, down []downVerdict) bool {
+	runs := func(voter string) bool {
+		if i := slices.IndexFunc(down, func(n downVerdict) bool { return n.Node == voter }); i >= 0 {
+			return down[i].Answers
+		}
+		if n := c.nodes[voter]; voter == c.self || n == nil || n.Status.Up() {
+			return true
+		}
+		// A voter that was declared down earlier counts if it is heard, unless the process that was heard has ended since.
+		return c.heardRecently(now, voter) && !c.ended(state.NodeIncarnation{Node: voter, Incarnation: c.peers[voter].incarnation})
+	}
+	return g.count(runs) >= g.majority()
+}
+
 // leaderFails reports whether a follower should have the leader replaced: a majority has no contact with the leader, or the leader is in no sound
 // majority. Raft alone would keep that leader as long as its own small packets pass.
 func (c *core) leaderFails(now time.Duration, g group, leader string) bool {

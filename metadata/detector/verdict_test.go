@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"warren/metadata/state"
 )
 
 func TestNobodyIsCondemnedOnOneWord(t *testing.T) {
@@ -35,6 +37,44 @@ func TestPausesOfAnOutageCondemnNobodyAfterIt(t *testing.T) {
 		}
 		if down := w.downs(); len(down) > 0 {
 			t.Errorf("declared %v", down)
+		}
+	})
+}
+
+func TestNoVerdictIsProposedWithoutAMajorityToCommitIt(t *testing.T) {
+	for name, fail := range map[string]func(w *world){
+		"crashed long ago": func(w *world) { w.kill("b"); time.Sleep(10 * time.Second) },
+		"just crashed":     func(w *world) { w.kill("b"); time.Sleep(200 * time.Millisecond) },
+		"silent":           func(w *world) { w.isolate("b", true); time.Sleep(10 * time.Second) },
+	} {
+		simulate(t, abc, func(t *testing.T, w *world) {
+			fail(w)
+			w.kill("c")
+			time.Sleep(10 * time.Second)
+			if down := w.downs(); len(down) != 1 || !strings.HasPrefix(down[0], "b/1") {
+				t.Errorf("with b %s: declared %v, want only b", name, down)
+			}
+			w.isolate("b", false)
+			if w.node("b").dead {
+				w.start("b", 2)
+			}
+			time.Sleep(2 * time.Second)
+			if down := w.downs(); len(down) != 2 || down[1] != "c/1 fenced=true " {
+				t.Errorf("with b %s and back: declared %v, want c too", name, down)
+			}
+		})
+	}
+}
+
+func TestNewLeaderWaitsToHearTheNodeThatHasElectedIt(t *testing.T) {
+	simulate(t, abc, func(t *testing.T, w *world) {
+		w.kill("b")
+		time.Sleep(10 * time.Second)
+		w.kill("c")
+		time.AfterFunc(100*time.Millisecond, func() { w.start("c", 2) })
+		down := w.node("a").d.FindFailed(t.Context(), []state.NodeIncarnation{{Node: "a", Incarnation: 1}, {Node: "c", Incarnation: 1}})
+		if len(down) != 1 || down[0].Node != "c" || !down[0].Answers {
+			t.Errorf("the new leader declares %+v down, want c as a node that answers", down)
 		}
 	})
 }

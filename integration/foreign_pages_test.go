@@ -58,6 +58,9 @@ web_stomp.ssl.listener = %s
 				t.Fatalf("a page of another site: error %v, want admitted = %v", err, c.admitted)
 			}
 			if !c.admitted {
+				if err := logIn("mq.example.com"); err != nil {
+					t.Errorf("a program that names the node's host without a scheme: %v", err)
+				}
 				harness.HasAll(t, node.Log(1), "set web_stomp.allow_origins.1 = "+foreign)
 			}
 		})

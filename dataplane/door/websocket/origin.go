@@ -21,8 +21,12 @@ func (c *Conn) ForeignOrigin() (origin, originsKey string) {
 // disregards DNS rebinding, which gives a page none of the credentials that the browser keeps for the node's real name.
 func (c *Conn) FromOtherHost() bool { return c.fromOtherHost }
 
-// isOfRequestedHost reports whether the origin of a request has the host of its header Host.
+// isOfRequestedHost reports whether the origin of a request has the host of its header Host. Some programs send that header's value as
+// their origin, without a scheme, which no browser does.
 func isOfRequestedHost(r *http.Request) bool {
+	if strings.EqualFold(originOf(r), r.Host) {
+		return true
+	}
 	page, err := url.Parse(originOf(r))
 	requested := url.URL{Host: r.Host}
 	return err == nil && page.Hostname() != "" && strings.EqualFold(page.Hostname(), requested.Hostname())

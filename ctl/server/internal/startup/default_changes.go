@@ -113,12 +113,13 @@ func changesOfDefinitions(definitions []admin.Definition) []change {
 
 func changesOfQueues(s *state.State) []change {
 	var manual, pairs, singleActive, protected, cycles []string
+	dataNodes := len(slices.DeleteFunc(s.Nodes(), func(n *state.Node) bool { return n.Witness }))
 	for _, q := range s.Queues() {
 		name, ha := inVhost(q.Name, q.Vhost), q.Effective.HA()
 		if ha.Mode != "" && !q.Type.ByMajority() && ha.SyncMode != "automatic" {
 			manual = append(manual, name)
 		}
-		if q.ConfirmsOnTwoDisks() && ha.Mode == placement.ModeExactly && ha.Count > 1 && ha.Count < len(s.Nodes()) {
+		if q.ConfirmsOnTwoDisks() && ha.Mode == placement.ModeExactly && ha.Count > 1 && ha.Count < dataNodes {
 			pairs = append(pairs, name)
 		}
 		if q.DeclaredType() == state.Quorum && declare.SingleActive(q) {

@@ -107,6 +107,7 @@ func TestQueuesUnderChangedDefaultsAreNamed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := brokertest.NewMetadata(t, "b", "c")
+			m.Must(&state.NodeUp{Node: "witness", Incarnation: 1, Witness: true, Versions: state.Versions{Features: state.SupportedFeatures()}})
 			m.Must(&state.DeclareExchange{Vhost: "/", Name: "x", Type: "fanout"})
 			m.SetPolicy("^q", c.policy)
 			for i := range c.queues {

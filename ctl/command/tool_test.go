@@ -152,11 +152,14 @@ func TestStopWaits(t *testing.T) {
 
 // The node gives the PID of the test, which does not end. A tool that waits for that process therefore runs out of time.
 func TestShutdownWaitsOnlyForANodeOfThisMachine(t *testing.T) {
-	for node, waits := range map[string]bool{"rmq1@localhost": true, "rmq1@HOST": true, "rmq1@HOST.example.com": true, "rmq1@other": false} {
+	for node, waits := range map[string]bool{
+		"rmq1@localhost": true, "rmq1@127.0.0.1": true, "rmq1@host": true, "rmq1@HOST.example.com": true,
+		"rmq1@other": false, "rmq1@alias --wait": true, "rmq1@localhost --no-wait": false,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSession(t)
 			s.node.status.PID = os.Getpid()
-			r := s.run("rabbitmqctl", "-n", node, "shutdown", "--timeout", "5")
+			r := s.run(strings.Fields("rabbitmqctl shutdown --timeout 5 -n " + node)...)
 			if waited := strings.Contains(r.stdout, "Waiting for PID"); !s.node.stopped || waited != waits || (r.status == exitOK) == waits {
 				t.Errorf("%s: stopped %t, exit %d, stdout %q, stderr %q", node, s.node.stopped, r.status, r.stdout, r.stderr)
 			}

@@ -10,6 +10,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/admin/format"
 	"warren/ctl/admin/locate"
+	"warren/dataplane/base/network/webhost"
 )
 
 // This file has the commands for maintenance, rolling upgrades and feature flags, and the command shutdown.
@@ -201,8 +202,10 @@ func shutdownCommand() command {
 			}
 			process, err := locate.ProcessOf(status.PID)
 			wait, said := c.set["wait"]
-			// There is nothing to wait for if the node's process is not on this machine, or with --no-wait.
-			if err != nil || !c.runsOnThisMachine(status.PID) || (said && !wait) {
+			if !said {
+				wait = c.runsOnThisMachine(status.PID)
+			}
+			if err != nil || !wait {
 				return admin.Stop.Do(ctx, node, admin.None{})
 			}
 			if err := c.message(fmt.Sprintf("Shutting down RabbitMQ node %s running at PID %d", c.node, status.PID)); err != nil {
@@ -226,8 +229,8 @@ func shutdownCommand() command {
 // elsewhere can belong to any process here, and in containers it is 1 on both sides.
 func (c *call) runsOnThisMachine(pid int) bool {
 	_, host, _ := strings.Cut(c.node, "@")
-	host, _, _ = strings.Cut(host, ".")
-	if own, err := c.env.Hostname(); host == "localhost" || (err == nil && host == own) {
+	short, _, _ := strings.Cut(host, ".")
+	if own, err := c.env.Hostname(); webhost.IsLoopback(host) || (err == nil && strings.EqualFold(short, own)) {
 		return true
 	}
 	return c.env.LocalNodes != nil &&

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"warren/ctl/admin"
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
@@ -73,7 +74,7 @@ func (h *copyHistory) surviving() map[string]bool {
 }
 
 // destroy runs a change that takes data from the disks of nodes that have ended. It releases the queues from the
-// messages whose last instance the change destroys, and returns their names. Nothing else excuses a loss.
+// messages whose last instance the change destroys, and returns their names.
 func (h *copyHistory) destroy(change func()) (gone []string) {
 	time.Sleep(time.Second) // the running nodes sync what they have received
 	before := h.surviving()
@@ -92,6 +93,24 @@ func (h *copyHistory) destroy(change func()) (gone []string) {
 	return gone
 }
 
+// removeMirrors has an operator clear a queue's policy, which deletes the mirrors' copies. If the master's disk has damaged a message
+// unnoticed, that destroys its last intact instance. The queue is released from such a message, and must count it as lost. Only this and
+// destroy excuse a loss.
+func (h *copyHistory) removeMirrors(queue string) {
+	insist(h.running(), admin.ClearPolicy, admin.ObjectName{VHost: "/", Name: queue})
+	damaged := h.where(queue, func(m *ledgerEntry) bool { return m.owed && m.damaged })
+	if len(damaged) == 0 {
+		return
+	}
+	surviving := h.surviving()
+	for _, name := range damaged {
+		if m := h.messages[name]; !surviving[name] {
+			h.c.Note("no disk holds " + name + " any more")
+			m.owed, m.counted = false, true
+		}
+	}
+}
+
 // wipe empties the disk of a node that has ended.
 func (h *copyHistory) wipe(n *Node) {
 	h.c.Note(fmt.Sprintf("%s gets an empty disk", n.Name()))
@@ -105,6 +124,9 @@ func (h *copyHistory) wipe(n *Node) {
 // spoil flips a bit in each stored instance of the messages, on a node that has ended.
 func (h *copyHistory) spoil(n *Node, names []string) {
 	h.c.Note(fmt.Sprintf("the disk of %s damages %v", n.Name(), names))
+	for _, name := range names {
+		h.messages[name].damaged = true
+	}
 	h.expectCounted(h.destroy(func() {
 		for _, p := range below(n.disk.mem, storeDir) {
 			if !holdsMessages(p) || strings.Contains(p, "/aside/") {

@@ -80,7 +80,7 @@ func (h *copyHistory) crashMaster(queue string) {
 
 // policyComesLate gives a queue with a backlog new mirrors, one of which takes over without that backlog.
 func (h *copyHistory) policyComesLate(queue string) {
-	insist(h.running(), admin.ClearPolicy, admin.ObjectName{VHost: "/", Name: queue})
+	h.removeMirrors(queue)
 	h.publish(queue)
 	h.throttle(1000)
 	h.setPolicy(queue)

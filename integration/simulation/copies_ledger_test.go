@@ -33,6 +33,8 @@ type ledgerEntry struct {
 	purged bool
 	// counted says that the message was destroyed in a way that the queue can notice, so messages_lost must include it.
 	counted bool
+	// damaged says that the history has flipped a bit of the message on some disk.
+	damaged bool
 }
 
 // mayHaveExpired says whether the message's time to live may be over.

@@ -89,6 +89,9 @@ func (c *Checker) firstAccepting(ctx context.Context, name, password string, fro
 			if ignoresSpelling(b) { // as with LDAP, so a revocation must match other spellings of the name
 				l.inDirectory = directoryName(a.Name)
 			}
+			if b.Authn == config.BackendInternal || b.Authz == config.BackendInternal {
+				l.findUser = c.find
+			}
 			a.login = l
 			return a
 		}

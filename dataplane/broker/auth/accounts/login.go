@@ -4,6 +4,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"warren/metadata/state"
 )
 
 // revocationTTL is how long the ending of a user's logins is remembered. It is far longer than a handshake or a request may take between its
@@ -118,10 +120,16 @@ type login struct {
 	tags        []tagSource
 	// inDirectory is the directoryName of user, if other spellings mean the same user; else "".
 	inDirectory string
+	// findUser looks up a user of the cluster. It is nil if the login involves external services alone.
+	findUser func(name string) *state.User
 }
 
 // Ended implements door.LoginState.
 func (l *login) Ended() bool {
+	// The node records the revocation for a deleted user in the background, some time after the user has left the metadata.
+	if l.findUser != nil && l.findUser(l.user) == nil {
+		return true
+	}
 	l.revocations.mu.Lock()
 	defer l.revocations.mu.Unlock()
 	asTyped := l.revocations.last[endedName{name: l.user}]

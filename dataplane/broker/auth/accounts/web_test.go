@@ -187,6 +187,24 @@ func TestBothHalvesMustAgree(t *testing.T) {
 	}
 }
 
+// A login that needs a user of the cluster ends as soon as the metadata lack the user, before any revocation is recorded.
+func TestLoginEndsWithItsStoredUser(t *testing.T) {
+	for backend, ends := range map[string]bool{"internal/internal": true, "internal/http": true, "http/internal": true, "http/http": false} {
+		c := withService(t, 0, func(*http.Request) string { return "allow" })
+		c.backends = backends(backend)
+		stored := &state.User{Name: "u", PasswordHash: state.HashPassword([4]byte{}, "right")}
+		c.find = func(string) *state.User { return stored }
+		user := c.LogIn(t.Context(), "u", "right").User()
+		if user.Ended() {
+			t.Errorf("%s: the login has ended while its user exists", backend)
+		}
+		stored = nil
+		if user.Ended() != ends {
+			t.Errorf("%s: after the deletion, Ended is %v", backend, user.Ended())
+		}
+	}
+}
+
 // A login that is authorised by a token ends with it, whoever checked the password.
 func TestTokenOfTheSecondHalfExpires(t *testing.T) {
 	cfg, issue := withIssuer(t, "http/oauth2")

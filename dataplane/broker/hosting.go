@@ -45,7 +45,7 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		Log:  logcategory.Queue.Of(inc.log),
 		Self: inc.self, Store: n.storage.Store(), Rings: n.host, Metadata: n.meta, Leases: n.detector, Clock: n.detector, Peers: n.links,
 		Clients: queueClients{inc}, IsStopping: n.members.Leaving, Crashed: n.data.Crashed() || again, Fail: inc.cancel, Event: n.Events.Publish,
-		PowerLost: n.data.Identity().PowerLost, GiveBack: n.Salvage.Wake, Removals: n.Removals,
+		PowerLost: n.data.Identity().PowerLost, GiveBack: n.Salvage.Wake, Orphaned: inc.removeOrphanedCopy, Removals: n.Removals,
 		OutdatedBefore:      func() uint64 { return n.data.Identity().OutdatedBefore },
 		BlockReason:         n.publisherBlock,
 		ReplaceLeader:       n.replaceLeader(),

@@ -346,8 +346,10 @@ func (inc *incarnation) applyInitialState(s *state.State) (unknown []backingqueu
 	}
 	for _, t := range s.Tombstones() {
 		for _, d := range t.Queues {
-			_, known[backingqueue.ID(d.Queue.ID)] = d.Queue.Member(inc.self.Name)
-			inc.queues.QueueKept(t, d.Queue.ID)
+			if _, listed := d.Queue.Member(inc.self.Name); listed {
+				known[backingqueue.ID(d.Queue.ID)] = true
+				inc.queues.QueueKept(t, d.Queue.ID)
+			}
 		}
 	}
 	for _, id := range inc.node.storage.Store().IDs() {

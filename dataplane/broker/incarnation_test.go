@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"warren/dataplane/broker/queues/messageadmin/quarantine"
+	"warren/dataplane/message"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 
@@ -82,6 +84,26 @@ func TestQueueIsDeletedInANodesAbsence(t *testing.T) {
 		check(t, err)
 		c.empties("ha", "1", "2")
 	})
+}
+
+// A starting node has copies that it has not opened yet. If their queue is deleted then, they fare as if the node had still been away.
+func TestQueueIsDeletedBeforeItsCopyIsOpened(t *testing.T) {
+	for forGood, quarantined := range map[bool]int{false: 1, true: 0} {
+		inCluster(t, 2, "", func(t *testing.T, n []*member) {
+			n[0].client().declare("q", nil)
+			id, disk := backingqueue.ID(n[0].queue("q").ID), n[1].storage.Store()
+			stale, _, err := disk.Open(id, backingqueue.Options{Durable: true})
+			check(t, err)
+			_, err = stale.Append(backingqueue.Entry{Seq: 1, Message: message.Message{Persistent: true, Body: []byte("1")}})
+			check(t, errors.Join(err, stale.Close()))
+
+			n[0].do(&state.DeleteQueue{Vhost: "/", Name: "q", Permanent: forGood})
+			until(t, "the copy has left the store", func() bool { return !disk.Has(id) })
+			if sets, err := n[1].Salvage.Sets(); err != nil || len(sets) != quarantined {
+				t.Errorf("deleted for good: %v; quarantined: %+v, %v", forGood, sets, err)
+			}
+		})
+	}
 }
 
 // Changes of users and virtual hosts reach the connections that are open, on every node, and no others.

@@ -26,6 +26,16 @@ func (inc *incarnation) deleteDestroyed(unknown []backingqueue.ID) (others []bac
 	return others
 }
 
+// removeOrphanedCopy treats a copy that was not open when its queue was deleted like one that the node finds at its start: the copy is
+// quarantined, unless the queue was deleted for good. It does not wait.
+func (inc *incarnation) removeOrphanedCopy(id backingqueue.ID) {
+	inc.tasks.Go(func() {
+		if len(inc.deleteDestroyed([]backingqueue.ID{id})) > 0 {
+			inc.retryQuarantine(id)
+		}
+	})
+}
+
 // quarantineUnknownQueue sets aside the messages of a queue that is on disk but not in the metadata. They are not deleted, because a lost
 // metadata store must not destroy messages (storage.md, recovery). The node's start does not wait while a backlog is copied, unless a new
 // queue might get the same ID. It never waits for room on the disk.

@@ -289,6 +289,9 @@ func (s *Store) IDs() []backingqueue.ID {
 	return ids
 }
 
+// Has reports whether the store has a queue, open or not.
+func (s *Store) Has(id backingqueue.ID) bool { return s.lookup(id) != nil }
+
 // Close implements backingqueue.Store.
 func (s *Store) Close() error {
 	s.mu.Lock()

@@ -102,6 +102,9 @@ type Config struct {
 	OutdatedBefore func() uint64
 	// GiveBack is called when messages were quarantined that should return to their queue automatically. It must not wait, and may be nil.
 	GiveBack func()
+	// Orphaned is called for a copy that was not open when its queue was deleted, and must remove it from the store. Such a copy may have
+	// messages that the queue lacked, like the copy of a node that was away. Orphaned must not wait, and may be nil.
+	Orphaned func(backingqueue.ID)
 	// Event publishes an event for operators about something that only this node knows. fields alternates names and values.
 	Event func(name string, fields ...any)
 	// Removals records the messages that go with an auto-delete queue, or that a restore replaces. It may be nil.

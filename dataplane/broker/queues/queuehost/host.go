@@ -247,13 +247,18 @@ func (h *Host) copyFor(q *state.Queue) *queueCopy {
 	return c
 }
 
-// QueueDeleted deletes this node's copy of a queue.
+// QueueDeleted deletes this node's copy of a queue. A copy that is on disk but not open goes to Config.Orphaned instead: a starting node
+// opens its copies only when it is up in the cluster, and a stale copy is not opened until it is dropped.
 func (h *Host) QueueDeleted(id backingqueue.ID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if c := h.copies[id]; c != nil {
+	switch c := h.copies[id]; {
+	case c != nil:
 		c.newest = nil
 		c.post(evDeleted{})
+	case h.ended: // the next incarnation finds the copy on disk
+	case h.cfg.Orphaned != nil && h.cfg.Store.Has(id):
+		h.cfg.Orphaned(id)
 	}
 }
 

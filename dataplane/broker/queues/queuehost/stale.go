@@ -56,8 +56,7 @@ func (h *Host) dropWhereLossKnown(stale []*state.Queue) (unknown []*state.Queue)
 	byMaster := map[string][]*state.Queue{}
 	for _, was := range stale {
 		switch q, exists := h.queue(was.ID); {
-		case !exists:
-			h.dropStale(was, false)
+		case !exists: // QueueDeleted takes care of the copy.
 		case h.isMember(q): // The node is a member again, and its copy rejoins like any mirror.
 		case q.Status == state.QueueDown || q.LastLossEpoch > 0: // LastLossEpoch: a promotion has counted a loss
 			h.dropStale(q, true)

@@ -3,8 +3,12 @@ package queuehost
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
+
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/state"
 )
 
 // unanswered are links on which calls of one method fail.
@@ -55,6 +59,47 @@ func TestStaleCopyIsDropped(t *testing.T) {
 				time.Sleep(c.within)
 				if left := b.store.IDs(); len(left) > 0 || b.quarantined() != c.setAside {
 					t.Errorf("b keeps the copies %v, and has set %d messages aside, want %d", left, b.quarantined(), c.setAside)
+				}
+			})
+		})
+	}
+}
+
+// A node has a queue's copy on its disk, but has not opened the copy yet when the queue is deleted.
+func TestUnopenedCopyOfADeletedQueueIsHandedOn(t *testing.T) {
+	deleteQueue := func(w *world) { w.Must(&state.DeleteQueue{Vhost: "/", Name: "q"}) }
+	for name, c := range map[string]struct {
+		stale    bool
+		delete   func(*world)
+		orphaned int
+	}{
+		"a mirror":                       {false, deleteQueue, 1},
+		"a mirror, with a tombstone":     {false, (*world).keep, 0},
+		"a stale copy":                   {true, deleteQueue, 1},
+		"a stale copy, with a tombstone": {true, (*world).keep, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 2, func(t *testing.T, w *world) {
+				q := w.withTwoMessages()
+				w.kill(w.nodes[1])
+				if c.stale {
+					w.SetPolicy("^q$", `{"max-length":100}`)
+				}
+				var orphaned []backingqueue.ID
+				w.configure = append(w.configure, func(c *Config) {
+					c.Peers = unanswered{c.Peers, callQueues}
+					c.Orphaned = func(id backingqueue.ID) { orphaned = append(orphaned, id) }
+				})
+				b := w.reopen(1)
+				w.declare(w.nodes[0], "elsewhere")
+				w.Must(&state.DeleteQueue{Vhost: "/", Name: "elsewhere"})
+				c.delete(w)
+				time.Sleep((staleAttempts + 1) * stalePause)
+				if want := slices.Repeat([]backingqueue.ID{q}, c.orphaned); !slices.Equal(orphaned, want) {
+					t.Errorf("the copies %v are handed on, want %v", orphaned, want)
+				}
+				if !b.store.Has(q) {
+					t.Error("the host has deleted the copy itself")
 				}
 			})
 		})

@@ -163,6 +163,14 @@ func (n *node) isClosed() bool {
 // restart kills the i-th node, unless that was done, and starts it again on its disk as a new incarnation.
 func (w *world) restart(i int) *node {
 	w.t.Helper()
+	n := w.reopen(i)
+	w.Must(&state.NodeUp{Node: n.id.Name, Incarnation: n.id.Incarnation, Versions: state.Versions{Features: state.SupportedFeatures()}})
+	return n
+}
+
+// reopen is restart without its last step: the node follows the metadata, but is not up in the cluster.
+func (w *world) reopen(i int) *node {
+	w.t.Helper()
 	old := w.all()[i]
 	if !old.isClosed() {
 		w.kill(old)
@@ -172,7 +180,6 @@ func (w *world) restart(i int) *node {
 	w.nodes[i] = n
 	w.mu.Unlock()
 	w.connect()
-	w.Must(&state.NodeUp{Node: n.id.Name, Incarnation: n.id.Incarnation, Versions: state.Versions{Features: state.SupportedFeatures()}})
 	return n
 }
 

@@ -32,6 +32,7 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 	// whose disk has failed steps down too.
 	if reason == nil && inc.ctx.Err() == nil {
 		inc.logCostOfStop()
+		inc.forgetCrashesOfJobs()
 	}
 	if reason == nil && inc.ctx.Err() == nil || failed {
 		inc.stepDown()
@@ -81,6 +82,16 @@ func (inc *incarnation) recordDown(ctx context.Context, reason state.Reason) err
 	return inc.node.meta.NodesDown(ctx, []state.DownNode{{
 		Node: inc.self.Name, Incarnation: inc.self.Incarnation, Reason: reason, Fenced: true,
 	}})
+}
+
+// forgetCrashesOfJobs tells the cluster that this node's jobs have not crashed it. This comes first in an orderly stop, while a majority is
+// most likely to be there.
+func (inc *incarnation) forgetCrashesOfJobs() {
+	ctx, cancel := context.WithTimeout(inc.ctx, inc.node.links.Timeout(announceTimeout))
+	defer cancel()
+	if err := inc.node.members.WhileMajority(ctx, inc.jobs.ForgetCrashes); err != nil {
+		inc.log.Debug("could not note that the jobs have run until an orderly stop", "error", err)
+	}
 }
 
 // stepDown tells the other nodes that this node stops, and transfers Raft leadership to one of them.

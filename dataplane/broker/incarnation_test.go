@@ -106,6 +106,24 @@ func TestQueueIsDeletedBeforeItsCopyIsOpened(t *testing.T) {
 	}
 }
 
+// When all nodes stop at once, the cluster takes the last stop for a death. Such deaths must not add up until a shovel is held back.
+func TestOrderlyStopClearsTheDeathsOfAShovel(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		n[0].client().declare("from", nil).declare("to", nil)
+		n[0].do(n[0].checkedShovel(`"src-uri":"amqp://","src-queue":"from","dest-uri":"amqp://","dest-queue":"to"`))
+		for i, step := range []struct {
+			end     func(...*member)
+			crashes int
+		}{{crashAll, 1}, {crashAll, 2}, {stopAll, 0}} {
+			step.end(n...)
+			startAll(n...)
+			if got := n[0].shovelRecord().Crashes; got != step.crashes {
+				t.Fatalf("after restart %d, %d deaths are counted, want %d", i+1, got, step.crashes)
+			}
+		}
+	})
+}
+
 // Changes of users and virtual hosts reach the connections that are open, on every node, and no others.
 func TestAccessIsTakenAway(t *testing.T) {
 	inCluster(t, 2, "", func(t *testing.T, n []*member) {

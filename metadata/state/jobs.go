@@ -42,7 +42,7 @@ type NoteProgress struct {
 	Term      uint64    `msgpack:"t"`
 	Position  *Position `msgpack:"p,omitempty"`
 	// Began means that the runner is starting a job that has crashed a node before (Parameter.Crashes). Steady means that the job has run
-	// for long enough to be no danger to its node.
+	// for long enough to be no danger to its node, or until the node's orderly stop.
 	Began  bool `msgpack:"b,omitempty"`
 	Steady bool `msgpack:"s,omitempty"`
 	// Unbound: the shovel's queue has none of its FormerBindings any more.

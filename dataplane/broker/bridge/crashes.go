@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"warren/metadata/base/retry"
 	"warren/metadata/state"
 )
@@ -73,13 +75,30 @@ func (r *Runner) delayAfterCrashes(ctx context.Context, now *running) bool {
 			now.progress.log.Debug("could not note the progress of a job; trying again")
 		}
 	}
+	now.onTrial.Store(true)
 	report(false)
 	r.all.Go(func() {
 		if retry.Sleep(ctx, steadyAfter) {
 			report(true)
+			now.onTrial.Store(false)
 		}
 	})
 	return ctx.Err() == nil
+}
+
+// ForgetCrashes records as steady each job that has begun on this node after deaths of earlier nodes. The node calls it when an orderly
+// stop begins, which shows that those jobs have not crashed it. If all nodes stop at once, the last ones find no majority to record their
+// stops, and the cluster takes each for a death. Without this call, a few quick restarts of the cluster would hold a job back.
+func (r *Runner) ForgetCrashes(ctx context.Context) error {
+	var reports errgroup.Group
+	r.mu.Lock()
+	for _, now := range r.jobs {
+		if now.onTrial.Load() {
+			reports.Go(func() error { return now.report(ctx, true) })
+		}
+	}
+	r.mu.Unlock()
+	return reports.Wait()
 }
 
 // attempt runs a job once. A panic fails the attempt instead of crashing the node.

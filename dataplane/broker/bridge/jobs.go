@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/base/logs/logcategory"
@@ -174,6 +175,7 @@ type running struct {
 	cancel   context.CancelFunc
 	again    chan struct{} // signals a restart; has a buffer of one
 	hold     *hold         // the current value of Job.HoldReason
+	onTrial  atomic.Bool   // the job has begun after deaths of its earlier nodes, and is not steady yet
 }
 
 // NewRunner makes a runner without jobs.

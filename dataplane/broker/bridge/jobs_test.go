@@ -255,6 +255,27 @@ func TestJobAfterCrashes(t *testing.T) {
 	}
 }
 
+// An orderly stop clears the count of a job that has begun, and of no job that is held back or has no count.
+func TestOrderlyStopForgetsCrashes(t *testing.T) {
+	for crashes, want := range map[int]bool{0: false, pauseFrom - 1: true, pauseFrom: false} {
+		synctest.Test(t, func(t *testing.T) {
+			r := NewRunner(slog.New(slog.DiscardHandler))
+			defer r.Close()
+			j := Job{Key: Key{Kind: "k"}, Run: func(ctx context.Context, _ *Progress) error {
+				<-ctx.Done()
+				return ctx.Err()
+			}}
+			steady := false
+			note := func(_ context.Context, n *state.NoteProgress) error { steady = n.Steady; return nil }
+			r.Set([]Job{j.WithHistory(&state.Parameter{Crashes: crashes}, time.Hour, note)})
+			synctest.Wait()
+			if err := r.ForgetCrashes(t.Context()); err != nil || steady != want {
+				t.Errorf("after %d crashes, the job is noted as steady: %v, %v", crashes, steady, err)
+			}
+		})
+	}
+}
+
 func TestPanicFailsOnlyTheJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := NewRunner(slog.New(slog.DiscardHandler))

@@ -147,6 +147,17 @@ func (o *Outbox) park(l *letter) {
 // Busy reports whether letters wait for an answer or for another attempt.
 func (o *Outbox) Busy() bool { return len(o.flights) > 0 || len(o.lines) > 0 }
 
+// ExpectedAnswers returns the targets whose answer to a letter is expected soon, because the letter is in flight and not parked.
+func (o *Outbox) ExpectedAnswers() (targets map[backingqueue.ID]bool) {
+	targets = map[backingqueue.ID]bool{}
+	for f := range o.flights {
+		if !f.letter.parked {
+			targets[f.target] = true
+		}
+	}
+	return targets
+}
+
 // AwaitsSilentTarget reports whether a parked letter is on its way to a target that has neither refused it nor is known to be down.
 func (o *Outbox) AwaitsSilentTarget() bool {
 	if len(o.lines) == 0 {

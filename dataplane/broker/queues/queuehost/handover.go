@@ -57,9 +57,9 @@ func (m *moves) askForReceipts() error {
 	return m.advance()
 }
 
-// advance is called after each batch of events, and completes the move once the receipts are there or overdue. While deliveries
-// with automatic acknowledgement are unconfirmed, it postpones the move and lets the queue serve; after receiptTimeout it gives
-// the move up. The error is the cause for which the move was given up.
+// advance is called after each batch of events, and completes the move once the receipts and the answers to dead letters are there or
+// overdue. While deliveries with automatic acknowledgement are unconfirmed, it postpones the move and lets the queue serve; after
+// receiptTimeout it gives the move up. The error is the cause for which the move was given up.
 func (m *moves) advance() error {
 	c, h := m.c, &m.handover
 	if !h.underWay() {
@@ -80,10 +80,11 @@ func (m *moves) advance() error {
 	if h.to == "" {
 		return nil
 	}
+	awaitsLetters := h.to != c.host.cfg.Self.Name && c.letters.mayBeOnALink() // after a restart, the repeats follow on the same link
 	switch usual := c.host.moveTimeout(); {
 	case postponed && !c.process.AwaitsPausedNode(): // the late receipts have come, so the queue is stopped again
 		return m.askForReceipts()
-	case !postponed && len(missing) > 0 && paused < usual: // the receipts are not overdue yet
+	case !postponed && (len(missing) > 0 || awaitsLetters) && paused < usual: // the receipts and answers are not overdue yet
 		m.wakeAfter(usual - paused)
 		return nil
 	case !postponed && len(atRisk) == 0: // the move loses no message, even if receipts are missing

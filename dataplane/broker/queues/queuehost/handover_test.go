@@ -58,6 +58,46 @@ func TestMoveWaitsLongOnlyForAutomaticAcknowledgement(t *testing.T) {
 	}
 }
 
+// The next master's repeat of a dead letter must not overtake the original, but a target that does not answer prevents no move.
+func TestMoveWaitsForDeadLettersToOtherNodes(t *testing.T) {
+	for name, c := range map[string]struct {
+		home           int
+		waits, answers bool
+	}{
+		"the target is on the same node": {home: 0},
+		"the target answers":             {home: 2, waits: true, answers: true},
+		"the target is silent":           {home: 2, waits: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 3, func(t *testing.T, w *world) {
+				a, b := w.nodes[0], w.nodes[1]
+				w.SetPolicy("^q$", `{"ha-mode":"all","max-length":0,"dead-letter-exchange":"","dead-letter-routing-key":"d"}`)
+				q, target := w.declare(a, "q"), w.declare(w.nodes[c.home], "d")
+				w.synced(q, 3)
+				arrive := a.attachment(target).slowDown()
+				number := a.publish(q, "m")
+				w.until("the message is confirmed", func() bool { return a.confirmed(q, number) })
+				time.Sleep(100 * time.Millisecond)
+
+				w.must(Remote{Caller: a.links}.Move(t.Context(), a.id.Name, uint64(q), "b"))
+				time.Sleep(100 * time.Millisecond)
+				w.wantMaster(q, map[bool]*node{false: b, true: a}[c.waits])
+				if c.answers {
+					arrive()
+					time.Sleep(100 * time.Millisecond)
+				} else {
+					time.Sleep(a.host.moveTimeout())
+				}
+				w.wantMaster(q, b)
+				if !c.answers {
+					arrive()
+				}
+				w.wantBodies(target, "m")
+			})
+		})
+	}
+}
+
 func TestMoveIsGivenUpRatherThanLoseADelivery(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		a, c := w.nodes[0], w.nodes[2]

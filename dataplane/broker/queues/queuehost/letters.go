@@ -109,6 +109,21 @@ func (l *letters) answered(target backingqueue.ID, id backingqueue.OriginID, cod
 	return nil
 }
 
+// mayBeOnALink reports whether a letter may still be on its way to another node. If the master moved now, the next master's repeat could
+// overtake that letter on a faster link. The target forgets a letter once the repeat is confirmed, and would store the late one again.
+func (l *letters) mayBeOnALink() bool {
+	if l.out == nil {
+		return false
+	}
+	h := l.c.host
+	for id := range l.out.ExpectedAnswers() {
+		if target, exists := h.queue(uint64(id)); exists && target.Master != h.cfg.Self.Name {
+			return true
+		}
+	}
+	return false
+}
+
 // abandon counts the letters that are deleted with their queue.
 func (l *letters) abandon() {
 	c := l.c

@@ -20,7 +20,8 @@ import (
 const receiptTimeout = 30 * time.Second
 
 // handover is the first part of a planned move of a queue's master to another node. The master stops the queue, and waits for a receipt
-// from each node, which confirms that the node has received all deliveries so far (see queue.Process.BeginHandover).
+// from each node, which confirms that the node has received all deliveries so far (see queue.Process.BeginHandover). It also waits for the
+// answers to its dead letters (see letters.mayBeOnALink).
 type handover struct {
 	to           string // the node that is to get the master, or ""; this node itself for a restart
 	nodeStopping bool   // The node is stopping, so the queue does not serve here again, whether its master moves or not.

@@ -20,8 +20,8 @@ const (
 	stalePause    = time.Second
 )
 
-// dropStaleCopies removes the copies on disk that were dropped from their queues while the node was away. No change of the metadata will
-// ever concern them again. Such a copy may have the only intact form of a message that was lost since, so it is simply deleted only if its
+// dropStaleCopies removes the copies on disk that were dropped from their queues while the node was away, and would otherwise stay until
+// those queues are deleted. Such a copy may have the only intact form of a message that was lost since, so it is simply deleted only if its
 // queue is known to have lost nothing (see queueCopy.leave).
 func (h *Host) dropStaleCopies() {
 	var stale []*state.Queue

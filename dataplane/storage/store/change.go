@@ -342,6 +342,8 @@ func (h *handle) Close() error {
 	q.closeHandle()
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	// A kept queue stays closed for a day. Its old stream's callback would keep the former owner, and all that it refers to, in memory.
+	q.stream = s.j.ReopenStream(q.stream, nil)
 	if q.durable {
 		q.dropTransient()
 	} else {

@@ -1,9 +1,11 @@
 package store
 
 import (
+	"runtime"
 	"slices"
 	"testing"
 	"testing/synctest"
+	"weak"
 
 	"warren/dataplane/storage/backingqueue"
 )
@@ -103,4 +105,24 @@ func TestOnlyAClosedQueueIsDiscarded(t *testing.T) {
 	if ids := r.s.IDs(); !slices.Equal(ids, []backingqueue.ID{2}) || r.s.Keep(1, 1) {
 		t.Errorf("the store has the queues %v", ids)
 	}
+}
+
+// The callbacks of a queue lead to its owner, and from there to all queues of a node's former incarnation.
+func TestClosedQueueKeepsNoOwnerInMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := smallDisk(t)
+		owner := func() weak.Pointer[[1024]byte] {
+			owner := new([1024]byte)
+			q, _, err := r.s.Open(1, backingqueue.Options{Durable: true, OnDurable: func(backingqueue.LSN) { owner[0]++ }})
+			r.must(err)
+			r.fill(q, 1, 1, 100)
+			r.must(q.Close())
+			return weak.Make(owner)
+		}()
+		synctest.Wait()
+		runtime.GC()
+		if owner.Value() != nil || !r.s.Has(1) {
+			t.Errorf("the owner is in memory: %v; the store has the queue: %v", owner.Value() != nil, r.s.Has(1))
+		}
+	})
 }

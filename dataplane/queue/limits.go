@@ -28,6 +28,22 @@ func (p *Process) exceedsLimits(messages int, bytes int64) bool {
 	return messages > 0 || bytes > 0
 }
 
+// Returning returns for how many lost messages a queue that drops its head keeps room, because another copy may still give them back.
+// They return to the head, so they would be the first to be dropped.
+func (p *Process) Returning() int {
+	if p.opt.Copies == nil || !p.hasLengthLimit() || p.set.Overflow != DropHead {
+		return 0
+	}
+	return p.opt.Copies.Regainable()
+}
+
+// lacksRoom reports whether so many more messages and bytes would exceed a length limit, now or when the returning messages are back.
+// The sizes of returning messages are unknown, so they may take all the room below a limit in bytes.
+func (p *Process) lacksRoom(messages int, bytes int64) bool {
+	returning := p.Returning()
+	return (returning > 0 && p.set.MaxBytes.Set) || p.exceedsLimits(messages+returning, bytes)
+}
+
 // excess returns by how many messages and bytes the queue would be beyond its length limits with so many more. Dead
 // letters count if the queue keeps them.
 func (p *Process) excess(messages int, bytes int64) (overLength int, overBytes int64) {
@@ -159,7 +175,7 @@ func (p *Process) decideAdmission(o *originState, item *protocol.PublishItem) ve
 		return accept
 	}
 	switch {
-	case !p.exceedsLimits(1, int64(len(item.Message.Body))):
+	case !p.lacksRoom(1, int64(len(item.Message.Body))):
 		return accept
 	// A newly promoted master is gathering while the nodes report their consumers.
 	case p.state == gathering, p.hasWillingTaker() && p.readyCount() > 0:

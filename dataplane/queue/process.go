@@ -27,7 +27,7 @@ type Options struct {
 	Delays Delays
 	// Keys is not nil if the queue is a key-value table (table.go).
 	Keys KeyDecoder
-	// Copies tells a table's master about the other copies. Purges records purges for the copies that are away. Permits is the node's
+	// Copies tells the master about the other copies. Purges records purges for the copies that are away. Permits is the node's
 	// memory budget for deliveries. Each may be nil.
 	Copies  Copies
 	Purges  PurgeRecorder

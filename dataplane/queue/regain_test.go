@@ -43,6 +43,41 @@ func TestLengthLimitDropsRegainedMessagesFirst(t *testing.T) {
 	r.wantHeld("b c d")
 }
 
+func TestOperatorsLeaveRoomForMessagesThatMayReturn(t *testing.T) {
+	operator := origin.Channel{Channel: 1 | protocol.ResendMark}
+	for name, c := range map[string]struct {
+		settings   queue.Settings
+		regainable int
+		room       int
+	}{
+		"length":              {queue.Settings{MaxLength: limit(3)}, 2, 1},
+		"length, all taken":   {queue.Settings{MaxLength: limit(3)}, 5, 0},
+		"bytes":               {queue.Settings{MaxBytes: limit(1000)}, 1, 0},
+		"bytes, none returns": {queue.Settings{MaxBytes: limit(1000)}, 0, 3},
+		"no limit":            {queue.Settings{}, 2, 3},
+		"nothing is dropped":  {queue.Settings{MaxLength: limit(3), MaxBytes: limit(1000), Overflow: queue.RejectPublish}, 2, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, queue.Options{Copies: &damagedCopies{regainable: c.regainable}})
+			r.set(c.settings)
+			wantEqual(t, "room for a restore", r.beginRestore(false).RoomFor(backup("a b c")), c.room)
+			for range 3 {
+				_, err := r.atts["b"].Publish(operator, message.Message{Body: []byte("m")})
+				r.must(err)
+			}
+			r.run()
+			wantEqual(t, "messages of an operator", r.proc.Counters().Ready, c.room)
+		})
+	}
+}
+
+func TestClientsTakeTheRoomOfMessagesThatMayReturn(t *testing.T) {
+	r := newRig(t, queue.Options{Copies: &damagedCopies{regainable: 2}})
+	r.set(queue.Settings{MaxLength: limit(2), MaxBytes: limit(1000)})
+	r.fill("a b")
+	r.wantHeld("a b")
+}
+
 func TestGivenBackMessageIsRedeliveredOrExpired(t *testing.T) {
 	r := newRig(t, queue.Options{})
 	r.at(1000)

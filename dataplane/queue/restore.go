@@ -156,10 +156,10 @@ func (re Restore) RoomFor(messages []RestoreMessage) int {
 		bytes += int64(len(messages[i].Message.Body))
 		retained := stats.Bytes + bytes + int64(stats.Messages+i+1)*RetainedOverhead
 		most := re.p.set.Retention.MaxBytes
-		dropsHead := re.p.set.Overflow == DropHead && re.p.exceedsLimits(i+1, bytes)
+		dropsHead := re.p.set.Overflow == DropHead && re.p.lacksRoom(i+1, bytes)
 		beyondRetention := most.Set && retained > most.Value
 		if dropsHead || beyondRetention {
-			if re.holdsOthers() {
+			if re.p.Returning() > 0 || re.holdsOthers() {
 				return i
 			}
 			break

@@ -27,10 +27,12 @@ type KeyDecoder interface {
 	Of(*message.Message) (key string, change Change)
 }
 
-// Copies tells a table's master about the other copies of the queue.
+// Copies tells a master about the other copies of the queue.
 type Copies interface {
 	// MayRegain reports whether another copy may still give back messages that this disk has lost.
 	MayRegain() bool
+	// Regainable returns how many lost messages another copy may still give back.
+	Regainable() int
 }
 
 // Change is what a message does to the row of its key.

@@ -196,10 +196,11 @@ func TestNewMasterAnswersNoLookupBeforeItHasReadTheTable(t *testing.T) {
 	wantEqual(t, "during a move", err, queue.ErrIdle)
 }
 
-// damagedCopies says whether lost messages may come back.
-type damagedCopies struct{ mayRegain bool }
+// damagedCopies says how many lost messages may come back.
+type damagedCopies struct{ regainable int }
 
-func (c *damagedCopies) MayRegain() bool { return c.mayRegain }
+func (c *damagedCopies) MayRegain() bool { return c.regainable > 0 }
+func (c *damagedCopies) Regainable() int { return c.regainable }
 
 // regain has a message that the disk had lost come back in its old position.
 func (r *rig) regain(seq uint64) {
@@ -215,7 +216,7 @@ func (r *rig) regain(seq uint64) {
 }
 
 func TestDeletedRowDoesNotComeBackFromAnotherCopy(t *testing.T) {
-	copies := &damagedCopies{mayRegain: true}
+	copies := &damagedCopies{regainable: 1}
 	r := newRig(t, queue.Options{Keys: spelled{}, Copies: copies, Limits: queue.Limits{Tombstones: 2}})
 	r.play("put a 1, put b 2")
 	r.b.append(fakeOp{kind: 'l', ranges: ranges(1, 2)})
@@ -225,7 +226,7 @@ func TestDeletedRowDoesNotComeBackFromAnotherCopy(t *testing.T) {
 	r.regain(1)
 	r.regain(2)
 	r.wantRows("put b 2")
-	copies.mayRegain = false
+	copies.regainable = 0
 	r.run()
 	r.wantHeld("put b 2")
 }

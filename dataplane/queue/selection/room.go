@@ -15,7 +15,7 @@ type Room struct {
 	ReservedBytes    int64 `msgpack:"reserved_bytes,omitempty"`
 	// Refuses is set if the queue refuses messages beyond the room, and so loses none.
 	Refuses bool `msgpack:"refuses,omitempty"`
-	// LimitReason is a clause that says what limits the room, unless that is the queue's own length limit.
+	// LimitReason is a clause that says what limits the room, unless the queue's own messages simply fill its length limit.
 	LimitReason string `msgpack:"beyond,omitempty"`
 }
 

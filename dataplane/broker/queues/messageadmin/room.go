@@ -82,8 +82,14 @@ func (s *Service) measureStage(ctx context.Context, q *state.Queue, all survey) 
 	}
 	// HasConsumers means that consumers take messages from the queue, and Refuses that the queue rejects messages when it is full.
 	st := &stage{own: selection.Room{HasConsumers: f.Consumers > 0 && !q.Paused, Refuses: set.Overflow != queue.DropHead}}
-	st.own.Messages, st.own.ReservedMessages = roomBelow(set.MaxLength, f.Messages-f.MessagesUnacknowledged)
+	st.own.Messages, st.own.ReservedMessages = roomBelow(set.MaxLength, f.Messages-f.MessagesUnacknowledged+f.Returning)
 	st.own.Bytes, st.own.ReservedBytes = roomBelow(set.MaxBytes, f.MessageBytesReady)
+	if f.Returning > 0 {
+		st.own.LimitReason = fmt.Sprintf("queue '%s' keeps room for %d lost messages that may return when its copies are synchronised", q.Name, f.Returning)
+		if set.MaxBytes.Set { // the sizes of the returning messages are unknown, so not even an empty message is known to fit
+			st.own.Messages = 0
+		}
+	}
 	if set.TTL.Set {
 		st.likelyToExpire = !st.own.HasConsumers || set.TTL.Value == 0
 		st.consumableInTime = s.consumableInTime(q.ID, &f, ttlOf(q))
@@ -162,7 +168,11 @@ func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed boo
 		delays[v.Queue] = delays[v.From] + ttlOf(from)
 		// A full queue sets no limit if it refuses dead letters that their source then keeps, because nothing is lost.
 		if next != nil && hasLimit(&next.own) && !(next.own.Refuses && declare.SettingsFromRecord(from).KeepLetters) {
-			add(exit{&next.own, delays[v.Queue], fmt.Sprintf("the dead letters of queue '%s' fill queue '%s'", from.Name, v.Queue.Name)})
+			why := fmt.Sprintf("the dead letters of queue '%s' fill queue '%s'", from.Name, v.Queue.Name)
+			if next.own.LimitReason != "" {
+				why += ", and " + next.own.LimitReason
+			}
+			add(exit{&next.own, delays[v.Queue], why})
 		}
 	}
 	// The risks are the queues in which the message would be dropped.

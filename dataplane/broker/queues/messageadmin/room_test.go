@@ -110,3 +110,48 @@ func TestDelayQueuesShareTheRoomBehindThem(t *testing.T) {
 		})
 	}
 }
+
+func TestRoomCountsMessagesThatMayReturn(t *testing.T) {
+	const keeps = "queue '%s' keeps room for 7 lost messages that may return when its copies are synchronised"
+	for name, c := range map[string]struct {
+		target, deadLetterQueue string
+		room                    int64
+		reason                  string
+	}{
+		"length": {`{"max-length":10}`, "", 3, fmt.Sprintf(keeps, "a")},
+		"bytes":  {`{"max-length-bytes":1000}`, "", 0, fmt.Sprintf(keeps, "a")},
+		"dead letter queue": {
+			`{"message-ttl":1000,"dead-letter-exchange":"","dead-letter-routing-key":"b"}`, `{"max-length":10}`, 3,
+			"the dead letters of queue 'a' fill queue 'b', and " + fmt.Sprintf(keeps, "b"),
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			atDesk(t, some(5), func(t *testing.T, d *desk) {
+				d.meta.SetPolicy("^a$", c.target)
+				limited, _ := d.queue("/", "a")
+				if c.deadLetterQueue != "" {
+					d.meta.SetPolicy("^b$", c.deadLetterQueue)
+					limited, _ = d.queue("/", "b")
+				}
+				d.measured = func(q uint64) info.Figures {
+					if q == limited.ID {
+						return info.Figures{Known: true, Returning: 7}
+					}
+					return info.Figures{Known: true}
+				}
+				d.ends(d.begin(selection.TaskRequest{Destination: toA.Destination, DryRun: true}),
+					fmt.Sprintf("finished: %d would be moved, 0 would be skipped, %d would fail [{%s %[2]d}]", c.room, 5-c.room, c.reason))
+			})
+		})
+	}
+}
+
+func TestRefusedMoveNamesTheMessagesThatMayReturn(t *testing.T) {
+	atDesk(t, some(1), func(t *testing.T, d *desk) {
+		d.meta.SetPolicy("^a$", `{"max-length":7}`)
+		d.figures.Returning = 7
+		d.answer = func(_ int, b *selection.Batch) (selection.BatchResult, error) { return allOf(b, selection.Refused) }
+		d.ends(d.begin(toA), "finished: 0 moved, 0 skipped, 1 failed "+
+			"[{queue 'a' keeps room for 7 lost messages that may return when its copies are synchronised 1}]")
+	})
+}

@@ -27,7 +27,7 @@ import (
 type targetTrouble struct {
 	silent          bool
 	smallestRefused int64  // the size of the smallest body for which it had no room
-	beyond          string // names the full place if that is not the target itself, but a queue that gets its dead letters
+	beyond          string // says what limits the room, unless the target is simply full
 	patience        selection.RoomWaiter
 }
 
@@ -55,7 +55,11 @@ func (r *run) explainFull(q *state.Queue) string {
 func (r *run) recordTargetFailure(c chosen, fate selection.Outcome) string {
 	switch t := r.troubleOf(c.to); fate {
 	case selection.Refused:
-		r.recordNoRoom(c.to, c.Size, "")
+		reason := ""
+		if st := r.survey[c.to.ID]; st != nil {
+			reason = st.own.LimitReason
+		}
+		r.recordNoRoom(c.to, c.Size, reason)
 		return r.explainFull(c.to)
 	case selection.Unanswered:
 		t.silent = true

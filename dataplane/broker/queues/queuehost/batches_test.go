@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"warren/dataplane/mirror/snapshot"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/selection"
 	"warren/dataplane/storage/backingqueue"
@@ -139,6 +140,40 @@ func TestMessagesStayIfTheirTargetRefusesOrIsDeleted(t *testing.T) {
 		<-done
 		w.wantBodies(small, "0")
 		w.wantBodies(q, "1", "2", "3")
+	})
+}
+
+// The mirror that is away has a message which the master has lost. A full queue would drop that message when it returns.
+func TestMoveAndRestoreLeaveRoomForAMessageThatMayReturn(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		w.SetPolicy("^q$", `{"ha-mode":"all","ha-sync-mode":"automatic","max-length":8}`)
+		source, q := w.declare(a, "source"), w.declare(a, "q")
+		w.synced(q, 2)
+		w.withRottenMessage(a, q)
+		w.kill(w.nodes[1])
+		w.store(a, q, "last")
+		w.kill(a)
+		a.rot()
+		a = w.restart(0)
+		w.synced(q, 1)
+		w.fill(a, source, 1)
+		time.Sleep(5 * time.Second)
+		returning := func() uint64 { return figures(t.Context(), a.host, []uint64{uint64(q)})[0].Returning }
+		wantEqual(t, "messages that may return", returning(), 1)
+
+		batch := move(source, q)
+		batch.NoEviction, batch.Epochs = true, []uint64{w.record(source).Epoch}
+		a.wantFates(batch, selection.Refused)
+		run, block := w.restoreInto(q, 7), blockOf(1, "restored")
+		run.step(snapshot.StepAppend)
+		block.NoEviction = true
+		wantEqual(t, "why the restore waits", run.send(block).Waiting, waitingForReturns)
+
+		w.restart(1)
+		w.synced(q, 2)
+		wantEqual(t, "messages that may return after the synchronisation", returning(), 0)
+		w.wantBodies(q, "0", "1", "2", "damaged here", "0", "1", "2", "last")
 	})
 }
 

@@ -78,8 +78,8 @@ func (c *queueCopy) MayRegain() bool {
 	return c.replica.Retrieving() || mayBeElsewhere
 }
 
-// regainable returns how many lost messages may still return to the queue.
-func (c *queueCopy) regainable() int {
+// Regainable implements queue.Copies. It returns how many lost messages may still return to the queue.
+func (c *queueCopy) Regainable() int {
 	if !c.MayRegain() {
 		return 0
 	}

@@ -215,6 +215,9 @@ func (c *queueCopy) figures() info.Figures {
 	f.InDoubt = c.q.LateMessages()
 	f.Lost += f.InDoubt
 	f.LostPositions = c.replica.LostPositions()
+	if c.host.featureRelease8Enabled.Load() {
+		f.Returning = uint64(c.process.Returning())
+	}
 	if last, received, _, ok := c.replica.Progress(); ok {
 		f.MirrorLag, f.MirrorLagSeconds = last-min(last, received), c.stall.lag.Behind().Seconds()
 	}

@@ -28,8 +28,9 @@ const (
 	restoreSteps = 2
 	restoreStep  = 512 << 10
 
-	waitingForAlarm  = "a memory or disk alarm blocks publishers"
-	waitingForCopies = "a copy of the queue is slow or has no room"
+	waitingForAlarm   = "a memory or disk alarm blocks publishers"
+	waitingForCopies  = "a copy of the queue is slow or has no room"
+	waitingForReturns = "it keeps room for lost messages that may still return; synchronise its copies, or purge it"
 )
 
 // restoreCall is one request of the tool that restores a backup, as the queue's master handles it.
@@ -213,7 +214,7 @@ func (re restoreCall) write(ctx context.Context, r snapshot.RestoreRequest) (p s
 	// end is the number after the block's last message. blocked, short and full note why the last attempt could not append: an alarm, too
 	// few synchronised copies, or a length limit.
 	end, blocked, short := r.First+uint64(len(messages)), false, false
-	full := false
+	full, keepsRoom := false, false
 	done, err := poll(ctx, func() (_ bool, err error) {
 		held := re.Blocked()
 		blocked = held
@@ -229,7 +230,7 @@ func (re restoreCall) write(ctx context.Context, r snapshot.RestoreRequest) (p s
 			if r.NoEviction {
 				rest = rest[:re.restore().RoomFor(rest)]
 			}
-			full = len(rest) == 0
+			full, keepsRoom = len(rest) == 0, re.c.process.Returning() > 0
 			if r.ExceedLimit && !full {
 				re.restore().Exempt()
 			}
@@ -247,6 +248,8 @@ func (re restoreCall) write(ctx context.Context, r snapshot.RestoreRequest) (p s
 	case short:
 		p.Waiting = snapshot.WaitingForSync
 	case done || p.Waiting != "":
+	case full && keepsRoom:
+		p.Waiting = waitingForReturns
 	case full:
 		p.Waiting = snapshot.WaitingForRoom
 	case blocked:

@@ -75,7 +75,7 @@ func (s Server) read(ctx context.Context, id uint64) (*storeReading, error) {
 				Cursor: store.Cursor(), EpochOf: epochs.Of, Arrivals: slices.Clone(c.replica.Arrivals()), Stream: c.q.Type == state.Stream,
 				Calendar: c.calendar(),
 			},
-			c: c, store: store, release: release, leased: c.leases.held(), regainable: c.regainable(),
+			c: c, store: store, release: release, leased: c.leases.held(), regainable: c.Regainable(),
 			horizon: selection.SearchBound{Queue: id, End: max(stats.NextSeq, 1), Epoch: c.q.Epoch, Time: c.now, Messages: stats.Messages},
 		}, nil
 	})
@@ -169,7 +169,7 @@ func (r *storeReading) withStates(found selection.StepResult, from uint64) func(
 		if c := r.c; !r.isStillValid() || (state.IsHistoryQueue(c.q.Name) && !c.readerMaySkip(from, math.MaxUint64, false)) {
 			return found, errUnsettled
 		}
-		found.Recoverable = max(r.regainable, r.c.regainable())
+		found.Recoverable = max(r.regainable, r.c.Regainable())
 		for i := range found.Hits {
 			hit, returns := &found.Hits[i], 0
 			hit.State, returns = r.c.process.StateOf(hit.Seq)

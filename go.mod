@@ -3,7 +3,7 @@ module warren
 go 1.27.0
 
 require (
-	github.com/Azure/go-amqp v1.7.0
+	github.com/Azure/go-amqp v1.8.0
 	github.com/DeRuina/timberjack v1.4.11
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
 	github.com/RoaringBitmap/roaring/v2 v2.37.0

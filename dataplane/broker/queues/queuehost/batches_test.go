@@ -159,7 +159,7 @@ func TestMoveAndRestoreLeaveRoomForAMessageThatMayReturn(t *testing.T) {
 		w.synced(q, 1)
 		w.fill(a, source, 1)
 		time.Sleep(5 * time.Second)
-		returning := func() uint64 { return figures(t.Context(), a.host, []uint64{uint64(q)})[0].Returning }
+		returning := func() uint64 { return figures(t.Context(), a.host, []uint64{uint64(q)})[0].Regainable }
 		wantEqual(t, "messages that may return", returning(), 1)
 
 		batch := move(source, q)

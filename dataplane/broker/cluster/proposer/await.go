@@ -66,15 +66,26 @@ func (p *Proposer) AwaitEverywhere(ctx context.Context) {
 	_ = p.Await(ctx, Reachable, p.cfg.Metadata.Applied())
 }
 
-// AwaitRoutes returns when every node that serves clients has applied what this one has.
+// AwaitRoutes returns when every node that serves clients has applied all that View shows.
 func (p *Proposer) AwaitRoutes(ctx context.Context) error {
-	return p.Await(ctx, Serving, p.cfg.Metadata.Applied())
+	var index uint64
+	p.View(func(s *state.State) { index = s.Index() })
+	return p.awaitVisible(ctx, index)
 }
 
 // AwaitRoute returns when every node that serves clients knows a queue, exchange or binding. A client that is told that the object exists
 // may publish through any node next, even while another client's declaration of it is still under way.
 func (p *Proposer) AwaitRoute(ctx context.Context, route state.Route) error {
-	return p.Await(ctx, Serving, p.cfg.Metadata.CreationIndex(route))
+	return p.awaitVisible(ctx, p.cfg.Metadata.CreationIndex(route))
+}
+
+// awaitVisible waits at the level Serving for a log entry that View shows. It also waits for this node, because View shows an entry
+// before the subscribers of the metadata, such as the routing table, have handled it.
+func (p *Proposer) awaitVisible(ctx context.Context, index uint64) error {
+	if err := p.cfg.Metadata.WaitApplied(ctx, index); err != nil {
+		return err
+	}
+	return p.Await(ctx, Serving, index)
 }
 
 // AwaitPauses returns when the nodes that were declared down have paused, and so have closed their clients. It fails if

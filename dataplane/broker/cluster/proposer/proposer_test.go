@@ -109,6 +109,42 @@ func TestProposeWaitsForOthers(t *testing.T) {
 	}
 }
 
+// applying is metadata whose newest entry is visible, but has not reached the subscribers until done is closed.
+type applying struct {
+	*cluster
+	done chan struct{}
+}
+
+func (a applying) Applied() uint64 { return a.cluster.Applied() - 1 }
+
+func (a applying) WaitApplied(_ context.Context, index uint64) error {
+	if index > a.Applied() {
+		<-a.done
+	}
+	return nil
+}
+
+// A client that is answered any earlier publishes by a routing table that lacks what the client has declared.
+func TestRepeatedDeclarationWaitsForItsOwnNode(t *testing.T) {
+	binding := &state.Bind{Binding: state.Binding{Vhost: "/", Source: "amq.direct", Destination: "q", Kind: state.KindQueue}}
+	for name, repeat := range map[string]func(context.Context, *Proposer) error{
+		"binding": func(ctx context.Context, p *Proposer) error { _, err := p.Propose(ctx, binding); return err },
+		"import":  func(ctx context.Context, p *Proposer) error { return p.AwaitRoutes(ctx) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p, c := newProposer(t, t.Context)
+			c.Declare("q", brokertest.Self)
+			c.Must(binding)
+			metadata, began := applying{c, make(chan struct{})}, time.Now()
+			p.cfg.Metadata = metadata
+			time.AfterFunc(time.Second, func() { close(metadata.done) })
+			if err := repeat(t.Context(), p); err != nil || time.Since(began) != time.Second {
+				t.Errorf("%s: answered after %v with the error %v", name, time.Since(began), err)
+			}
+		})
+	}
+}
+
 // A node that hangs holds a change up for two seconds at most.
 func TestProposeWaitsNotForLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 )
 
@@ -16,27 +17,41 @@ const (
 	wholeCluster = 0                // in the place of a node
 )
 
-// measure is something that must not grow with age. Its level in a round may exceed that of the round before by a share and a margin.
+// measure is something that must not grow with age. From one round to the next it may grow by a share of its level, and a margin.
 type measure struct {
 	name          string
-	level         func(samples []float64) float64
+	growth        func(earlier, later []float64) (level, grown float64)
 	share, margin float64
 }
 
 var (
-	residentMemory = &measure{"resident memory, MiB", median, 0.2, 0}
-	liveHeap       = &measure{"live heap, MiB", median, 0.1, 0}
-	descriptors    = &measure{"descriptors", median, 0, 10}
+	residentMemory = &measure{"resident memory, MiB", typicalGrowth, 0.2, 0}
+	liveHeap       = &measure{"live heap, MiB", typicalGrowth, 0.1, 0}
+	descriptors    = &measure{"descriptors", typicalGrowth, 0, 10}
 	// The store gives space back several files at a time, so only the peaks are comparable. The margin is two files.
-	diskSpace    = &measure{"on disk, MiB", slices.Max[[]float64], 0, 128}
-	nodeSeries   = &measure{"metric series", median, 0, 20}
-	objectSeries = &measure{"metric series per object", median, 0, 200}
-	startTime    = &measure{"time of a start, s", median, 0.5, 1}
+	diskSpace    = &measure{"on disk, MiB", peakGrowth, 0, 128}
+	nodeSeries   = &measure{"metric series", typicalGrowth, 0, 20}
+	objectSeries = &measure{"metric series per object", typicalGrowth, 0, 200}
+	startTime    = &measure{"time of a start, s", typicalGrowth, 0.5, 1}
 
 	measures = []*measure{residentMemory, liveHeap, descriptors, diskSpace, nodeSeries, objectSeries, startTime}
 )
 
 func median(samples []float64) float64 { return slices.Sorted(slices.Values(samples))[len(samples)/2] }
+
+// typicalGrowth compares each sample with the one that followed the same fault a round earlier, and returns the median difference. The
+// medians of whole rounds would not do: the heap is a sixth larger after some faults than after others, and a median jumps between both.
+func typicalGrowth(earlier, later []float64) (level, grown float64) {
+	differences := make([]float64, min(len(earlier), len(later)))
+	for i := range differences {
+		differences[i] = later[i] - earlier[i]
+	}
+	return median(earlier), median(differences)
+}
+
+func peakGrowth(earlier, later []float64) (level, grown float64) {
+	return slices.Max(earlier), slices.Max(later) - slices.Max(earlier)
+}
 
 // levels has the samples of each measure by node.
 type levels map[*measure]map[int][]float64
@@ -137,11 +152,27 @@ func (l *life) compare(earlier, later levels) {
 				l.t.Errorf("%s: the last round has no sample", name)
 				continue
 			}
-			before, after := m.level(earlier[m][i]), m.level(later[m][i])
-			l.t.figure("%s: %.1f, then %.1f", name, before, after)
-			if most := before*(1+m.share) + m.margin; after > most {
-				l.t.Errorf("%s: has grown from %.1f to %.1f, and may reach %.1f", name, before, after, most)
+			level, grown := m.growth(earlier[m][i], later[m][i])
+			l.t.figure("%s: %.1f, then %+.1f", name, level, grown)
+			if most := level*m.share + m.margin; grown > most {
+				l.t.Errorf("%s: has grown from %.1f by %.1f, and may grow by %.1f", name, level, grown, most)
 			}
+		}
+	}
+}
+
+func TestGrowthIsMeasuredFaultByFault(t *testing.T) {
+	earlier := []float64{120, 120, 120, 150, 150}
+	for name, c := range map[string]struct {
+		later []float64
+		grown float64
+	}{
+		"one more sample is high":      {[]float64{120, 120, 150, 150, 150}, 0},
+		"a leak":                       {[]float64{140, 140, 140, 170, 170}, 20},
+		"a leak, and a missing sample": {[]float64{140, 140, 140, 170}, 20},
+	} {
+		if level, grown := typicalGrowth(earlier, c.later); level != 120 || grown != c.grown {
+			t.Errorf("%s: a level of %v has grown by %v, want 120 and %v", name, level, grown, c.grown)
 		}
 	}
 }

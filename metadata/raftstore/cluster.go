@@ -35,10 +35,13 @@ func (c *clusterID) get() string {
 	return c.id
 }
 
-func (c *clusterID) isForming() bool {
+// withLastIndex returns the ID, whether the node is bootstrapping, and the last index of Raft's log, all as of one moment. Read one by
+// one, they could show a finished bootstrap without its ID, and a peer would then form the cluster under another ID.
+func (c *clusterID) withLastIndex(lastIndex func() uint64) (id string, forming bool, last uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.forming
+	last = lastIndex()
+	return c.id, c.forming, last
 }
 
 // setForming marks the time during which this node bootstraps a cluster. Meanwhile it tells its peers that it is empty.

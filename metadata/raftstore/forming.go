@@ -109,9 +109,10 @@ func (g *gate) admits(cmd any, configured func() bool) bool {
 
 // JoinStatus returns this node's JoinState and cluster, for a peer that is looking for its cluster.
 func (s *Store) JoinStatus() JoinStatus {
-	a := JoinStatus{Cluster: s.cluster.get()}
-	switch last := s.raft.LastIndex(); {
-	case s.cluster.isForming(), last == 0 && a.Cluster == "":
+	id, forming, last := s.cluster.withLastIndex(s.raft.LastIndex)
+	a := JoinStatus{Cluster: id}
+	switch {
+	case forming, last == 0 && id == "":
 		return JoinStatus{JoinState: Empty}
 	case last == 0:
 		a.JoinState = MetadataMissing

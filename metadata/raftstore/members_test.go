@@ -53,6 +53,26 @@ func (c *cluster) goUp(name string, incarnation uint64) {
 	}
 }
 
+// A peer that is told of a forming cluster without an id may choose another id as the first leader, which locks the third node out.
+func TestBootstrapCannotEndInTheMiddleOfAnAnswer(t *testing.T) {
+	c, ended := &clusterID{forming: true}, make(chan struct{})
+	_, forming, _ := c.withLastIndex(func() uint64 {
+		go func() {
+			defer close(ended)
+			c.setForming(false)
+		}()
+		select {
+		case <-ended:
+		case <-time.After(20 * time.Millisecond):
+		}
+		return 0
+	})
+	<-ended
+	if !forming {
+		t.Error("the answer has the log from before the end of the bootstrap, and the flag from after it")
+	}
+}
+
 // Two nodes of three form nothing, since the third might have the data of a cluster; with it they do.
 func TestFormsOnceAllAnswered(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")

@@ -358,6 +358,7 @@ func TestRestoreWaitsForABlockingSynchronisation(t *testing.T) {
 		run := w.restoreInto(q, 7)
 		run.step(snapshot.StepBegin)
 		run.send(blockOf(1, slices.Repeat([]string{strings.Repeat("x", size)}, 20)...))
+		run.step(snapshot.StepSettle) // a new mirror gets messages that are not on disk yet at once, without a synchronisation
 		w.SetPolicy("^q$", `{"ha-mode":"all","ha-sync-mode":"automatic","ha-sync-strategy":"blocking"}`)
 		w.until("the copy has begun", func() bool { return w.nodes[1].messages(q) > 0 })
 		waiting := snapshot.Progress{Begun: true, Number: 20, Messages: 20, Waiting: "the queue is being synchronised"}

@@ -28,20 +28,23 @@ func (p *Process) exceedsLimits(messages int, bytes int64) bool {
 	return messages > 0 || bytes > 0
 }
 
-// Returning returns for how many lost messages a queue that drops its head keeps room, because another copy may still give them back.
+// RoomReserved returns for how many lost messages a queue that drops its head keeps room, because another copy may still give them back.
 // They return to the head, so they would be the first to be dropped.
-func (p *Process) Returning() int {
+func (p *Process) RoomReserved() int {
 	if p.opt.Copies == nil || !p.hasLengthLimit() || p.set.Overflow != DropHead {
 		return 0
 	}
-	return p.opt.Copies.Regainable()
+	return p.opt.Copies.RecoverableCount()
 }
 
-// lacksRoom reports whether so many more messages and bytes would exceed a length limit, now or when the returning messages are back.
-// The sizes of returning messages are unknown, so they may take all the room below a limit in bytes.
+// ReservesAllRoom reports whether the room that is reserved for so many lost messages leaves none for others. The sizes of lost messages
+// are unknown, so they may take all the room below a limit in bytes.
+func (s *Settings) ReservesAllRoom(reserved int) bool { return reserved > 0 && s.MaxBytes.Set }
+
+// lacksRoom reports whether so many more messages and bytes would exceed a length limit, now or when the lost messages are back.
 func (p *Process) lacksRoom(messages int, bytes int64) bool {
-	returning := p.Returning()
-	return (returning > 0 && p.set.MaxBytes.Set) || p.exceedsLimits(messages+returning, bytes)
+	reserved := p.RoomReserved()
+	return p.set.ReservesAllRoom(reserved) || p.exceedsLimits(messages+reserved, bytes)
 }
 
 // excess returns by how many messages and bytes the queue would be beyond its length limits with so many more. Dead

@@ -46,9 +46,9 @@ func TestLengthLimitDropsRegainedMessagesFirst(t *testing.T) {
 func TestOperatorsLeaveRoomForMessagesThatMayReturn(t *testing.T) {
 	operator := origin.Channel{Channel: 1 | protocol.ResendMark}
 	for name, c := range map[string]struct {
-		settings   queue.Settings
-		regainable int
-		room       int
+		settings    queue.Settings
+		recoverable int
+		room        int
 	}{
 		"length":              {queue.Settings{MaxLength: limit(3)}, 2, 1},
 		"length, all taken":   {queue.Settings{MaxLength: limit(3)}, 5, 0},
@@ -58,7 +58,7 @@ func TestOperatorsLeaveRoomForMessagesThatMayReturn(t *testing.T) {
 		"nothing is dropped":  {queue.Settings{MaxLength: limit(3), MaxBytes: limit(1000), Overflow: queue.RejectPublish}, 2, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, queue.Options{Copies: &damagedCopies{regainable: c.regainable}})
+			r := newRig(t, queue.Options{Copies: &damagedCopies{recoverable: c.recoverable}})
 			r.set(c.settings)
 			wantEqual(t, "room for a restore", r.beginRestore(false).RoomFor(backup("a b c")), c.room)
 			for range 3 {
@@ -72,7 +72,7 @@ func TestOperatorsLeaveRoomForMessagesThatMayReturn(t *testing.T) {
 }
 
 func TestClientsTakeTheRoomOfMessagesThatMayReturn(t *testing.T) {
-	r := newRig(t, queue.Options{Copies: &damagedCopies{regainable: 2}})
+	r := newRig(t, queue.Options{Copies: &damagedCopies{recoverable: 2}})
 	r.set(queue.Settings{MaxLength: limit(2), MaxBytes: limit(1000)})
 	r.fill("a b")
 	r.wantHeld("a b")

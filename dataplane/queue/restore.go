@@ -159,7 +159,7 @@ func (re Restore) RoomFor(messages []RestoreMessage) int {
 		dropsHead := re.p.set.Overflow == DropHead && re.p.lacksRoom(i+1, bytes)
 		beyondRetention := most.Set && retained > most.Value
 		if dropsHead || beyondRetention {
-			if re.p.Returning() > 0 || re.holdsOthers() {
+			if re.p.RoomReserved() > 0 || re.holdsOthers() {
 				return i
 			}
 			break

@@ -32,7 +32,7 @@ type Copies interface {
 	// MayRegain reports whether another copy may still give back messages that this disk has lost.
 	MayRegain() bool
 	// Regainable returns how many lost messages another copy may still give back.
-	Regainable() int
+	RecoverableCount() int
 }
 
 // Change is what a message does to the row of its key.

@@ -197,10 +197,10 @@ func TestNewMasterAnswersNoLookupBeforeItHasReadTheTable(t *testing.T) {
 }
 
 // damagedCopies says how many lost messages may come back.
-type damagedCopies struct{ regainable int }
+type damagedCopies struct{ recoverable int }
 
-func (c *damagedCopies) MayRegain() bool { return c.regainable > 0 }
-func (c *damagedCopies) Regainable() int { return c.regainable }
+func (c *damagedCopies) MayRegain() bool       { return c.recoverable > 0 }
+func (c *damagedCopies) RecoverableCount() int { return c.recoverable }
 
 // regain has a message that the disk had lost come back in its old position.
 func (r *rig) regain(seq uint64) {
@@ -216,7 +216,7 @@ func (r *rig) regain(seq uint64) {
 }
 
 func TestDeletedRowDoesNotComeBackFromAnotherCopy(t *testing.T) {
-	copies := &damagedCopies{regainable: 1}
+	copies := &damagedCopies{recoverable: 1}
 	r := newRig(t, queue.Options{Keys: spelled{}, Copies: copies, Limits: queue.Limits{Tombstones: 2}})
 	r.play("put a 1, put b 2")
 	r.b.append(fakeOp{kind: 'l', ranges: ranges(1, 2)})
@@ -226,7 +226,7 @@ func TestDeletedRowDoesNotComeBackFromAnotherCopy(t *testing.T) {
 	r.regain(1)
 	r.regain(2)
 	r.wantRows("put b 2")
-	copies.regainable = 0
+	copies.recoverable = 0
 	r.run()
 	r.wantHeld("put b 2")
 }

@@ -162,9 +162,9 @@ type Figures struct {
 	InDoubt uint64 `json:"-" msgpack:"in_doubt"`
 	// LostPositions are where lost messages stood in the queue, as far as that is known: "13-20, 33".
 	LostPositions string `json:"messages_lost_positions" msgpack:"lost_positions"`
-	// Regainable counts the lost messages that another copy may still give back, if a length limit would drop them from a full queue. It is
-	// 0 until the feature warren_0_8 is enabled.
-	Regainable uint64 `json:"-" msgpack:"regainable,omitempty"`
+	// RoomReserved counts the lost messages that another copy may still give back, if a length limit would drop them from a full queue.
+	// It is 0 until the feature warren_0_8 is enabled.
+	RoomReserved uint64 `json:"-" msgpack:"room_reserved,omitempty"`
 
 	// MirrorLag is the number of the master's operations that the slowest mirror has not received yet. MirrorWindow is the fill level of
 	// the flow-control window that holds publishers back; 1 means full.

@@ -82,13 +82,14 @@ func (s *Service) measureStage(ctx context.Context, q *state.Queue, all survey) 
 	}
 	// HasConsumers means that consumers take messages from the queue, and Refuses that the queue rejects messages when it is full.
 	st := &stage{own: selection.Room{HasConsumers: f.Consumers > 0 && !q.Paused, Refuses: set.Overflow != queue.DropHead}}
-	st.own.Messages, st.own.ReservedMessages = roomBelow(set.MaxLength, f.Messages-f.MessagesUnacknowledged+f.Regainable)
+	st.own.Messages, st.own.ReservedMessages = roomBelow(set.MaxLength, f.Messages-f.MessagesUnacknowledged+f.RoomReserved)
 	st.own.Bytes, st.own.ReservedBytes = roomBelow(set.MaxBytes, f.MessageBytesReady)
-	if f.Regainable > 0 {
-		st.own.LimitReason = fmt.Sprintf("queue '%s' keeps room for %d lost messages that may return when its copies are synchronised", q.Name, f.Regainable)
-		if set.MaxBytes.Set { // the sizes of the returning messages are unknown, so not even an empty message is known to fit
-			st.own.Messages = 0
-		}
+	if f.RoomReserved > 0 {
+		st.own.LimitReason = fmt.Sprintf("queue '%s' keeps room for %d lost messages that may return when its copies are synchronised",
+			q.Name, f.RoomReserved)
+	}
+	if set.ReservesAllRoom(int(f.RoomReserved)) {
+		st.own.Messages = 0
 	}
 	if set.TTL.Set {
 		st.likelyToExpire = !st.own.HasConsumers || set.TTL.Value == 0

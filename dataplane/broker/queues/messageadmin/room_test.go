@@ -135,7 +135,7 @@ func TestRoomCountsMessagesThatMayReturn(t *testing.T) {
 				}
 				d.measured = func(q uint64) info.Figures {
 					if q == limited.ID {
-						return info.Figures{Known: true, Regainable: 7}
+						return info.Figures{Known: true, RoomReserved: 7}
 					}
 					return info.Figures{Known: true}
 				}
@@ -149,7 +149,7 @@ func TestRoomCountsMessagesThatMayReturn(t *testing.T) {
 func TestRefusedMoveNamesTheMessagesThatMayReturn(t *testing.T) {
 	atDesk(t, some(1), func(t *testing.T, d *desk) {
 		d.meta.SetPolicy("^a$", `{"max-length":7}`)
-		d.figures.Regainable = 7
+		d.figures.RoomReserved = 7
 		d.answer = func(_ int, b *selection.Batch) (selection.BatchResult, error) { return allOf(b, selection.Refused) }
 		d.ends(d.begin(toA), "finished: 0 moved, 0 skipped, 1 failed "+
 			"[{queue 'a' keeps room for 7 lost messages that may return when its copies are synchronised 1}]")

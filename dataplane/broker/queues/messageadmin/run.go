@@ -40,7 +40,7 @@ type run struct {
 	nextBatchAt      time.Time                 // when the rate limit allows the next batch
 	startRecorded    bool
 
-	regainable int // messages that a disk has lost and another copy may bring back; the highest count of any step
+	recoverable int // messages that a disk has lost and another copy may bring back; the highest count of any step
 }
 
 // chosen is a message with its target, which is nil for a deletion.
@@ -56,8 +56,8 @@ func (r *run) asPublish() bool { return r.order.Destination != nil && r.order.De
 // runToEnd runs the order to its end, and then records and reports the final status.
 func (r *run) runToEnd(ctx context.Context) error {
 	err, t := r.searchAndApply(ctx), &r.status
-	if r.regainable > 0 {
-		t.AddCause(r.regainable, "not examined: the queue lacks them, and another copy may still bring them back")
+	if r.recoverable > 0 {
+		t.AddCause(r.recoverable, "not examined: the queue lacks them, and another copy may still bring them back")
 	}
 	note := ""
 	switch refusal, refused := errors.AsType[*door.Error](err); {
@@ -155,7 +155,7 @@ func (r *run) searchAndApply(ctx context.Context) error {
 		}
 		t.Total, matched = found.Horizon.Messages, matched+len(found.Hits)
 		t.MoreAsText += found.MoreAsText
-		r.regainable = max(r.regainable, found.Recoverable)
+		r.recoverable = max(r.recoverable, found.Recoverable)
 		if err := r.applyToHits(ctx, &found); err != nil {
 			return err
 		}

@@ -149,17 +149,10 @@ func TestMoveAndRestoreLeaveRoomForAMessageThatMayReturn(t *testing.T) {
 		a := w.nodes[0]
 		w.SetPolicy("^q$", `{"ha-mode":"all","ha-sync-mode":"automatic","max-length":8}`)
 		source, q := w.declare(a, "source"), w.declare(a, "q")
-		w.synced(q, 2)
-		w.withRottenMessage(a, q)
-		w.kill(w.nodes[1])
-		w.store(a, q, "last")
-		w.kill(a)
-		a.rot()
-		a = w.restart(0)
-		w.synced(q, 1)
+		a = w.loseMessageThatAbsentMirrorHas(q)
 		w.fill(a, source, 1)
 		time.Sleep(5 * time.Second)
-		returning := func() uint64 { return figures(t.Context(), a.host, []uint64{uint64(q)})[0].Regainable }
+		returning := func() uint64 { return figures(t.Context(), a.host, []uint64{uint64(q)})[0].RoomReserved }
 		wantEqual(t, "messages that may return", returning(), 1)
 
 		batch := move(source, q)

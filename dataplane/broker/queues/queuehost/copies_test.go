@@ -62,6 +62,21 @@ func (w *world) withRottenMessage(n *node, id backingqueue.ID) {
 	w.fill(n, id, 3)
 }
 
+// loseMessageThatAbsentMirrorHas stores eight messages in a queue on two nodes, and stops the second node. The first node then loses one
+// of the messages in a restart, and is returned.
+func (w *world) loseMessageThatAbsentMirrorHas(id backingqueue.ID) *node {
+	master := w.nodes[0]
+	w.synced(id, 2)
+	w.withRottenMessage(master, id)
+	w.kill(w.nodes[1])
+	w.store(master, id, "last")
+	w.kill(master)
+	master.rot()
+	master = w.restart(0)
+	w.synced(id, 1)
+	return master
+}
+
 func everyCommand(state.Command) bool { return true }
 
 func TestOldMirrorStaysWhileAListedNodeIsDown(t *testing.T) {

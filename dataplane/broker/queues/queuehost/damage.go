@@ -79,7 +79,7 @@ func (c *queueCopy) MayRegain() bool {
 }
 
 // Regainable implements queue.Copies. It returns how many lost messages may still return to the queue.
-func (c *queueCopy) Regainable() int {
+func (c *queueCopy) RecoverableCount() int {
 	if !c.MayRegain() {
 		return 0
 	}

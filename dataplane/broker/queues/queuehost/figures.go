@@ -216,7 +216,7 @@ func (c *queueCopy) figures() info.Figures {
 	f.Lost += f.InDoubt
 	f.LostPositions = c.replica.LostPositions()
 	if c.host.featureRelease8Enabled.Load() {
-		f.Regainable = uint64(c.process.Returning())
+		f.RoomReserved = uint64(c.process.RoomReserved())
 	}
 	if last, received, _, ok := c.replica.Progress(); ok {
 		f.MirrorLag, f.MirrorLagSeconds = last-min(last, received), c.stall.lag.Behind().Seconds()

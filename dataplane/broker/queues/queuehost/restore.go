@@ -230,7 +230,7 @@ func (re restoreCall) write(ctx context.Context, r snapshot.RestoreRequest) (p s
 			if r.NoEviction {
 				rest = rest[:re.restore().RoomFor(rest)]
 			}
-			full, keepsRoom = len(rest) == 0, re.c.process.Returning() > 0
+			full, keepsRoom = len(rest) == 0, re.c.process.RoomReserved() > 0
 			if r.ExceedLimit && !full {
 				re.restore().Exempt()
 			}

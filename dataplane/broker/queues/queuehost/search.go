@@ -45,9 +45,9 @@ type storeReading struct {
 	release func()
 	// leased says that the master held its leases when the horizon was fixed, so no successor can have confirmed a message.
 	leased bool
-	// regainable is how many lost messages could still return at that moment. Such a message may return at a position that the reading has
+	// recoverable is how many lost messages could still return at that moment. Such a message may return at a position that the reading has
 	// already passed.
-	regainable int
+	recoverable int
 	// barrier shows when all messages that a request moves are stored on all copies. The request's batches share it, because a barrier for
 	// each batch would also wait for the removals of the earlier batches. The actor owns it.
 	barrier queue.Barrier
@@ -75,7 +75,7 @@ func (s Server) read(ctx context.Context, id uint64) (*storeReading, error) {
 				Cursor: store.Cursor(), EpochOf: epochs.Of, Arrivals: slices.Clone(c.replica.Arrivals()), Stream: c.q.Type == state.Stream,
 				Calendar: c.calendar(),
 			},
-			c: c, store: store, release: release, leased: c.leases.held(), regainable: c.Regainable(),
+			c: c, store: store, release: release, leased: c.leases.held(), recoverable: c.RecoverableCount(),
 			horizon: selection.SearchBound{Queue: id, End: max(stats.NextSeq, 1), Epoch: c.q.Epoch, Time: c.now, Messages: stats.Messages},
 		}, nil
 	})
@@ -169,7 +169,7 @@ func (r *storeReading) withStates(found selection.StepResult, from uint64) func(
 		if c := r.c; !r.isStillValid() || (state.IsHistoryQueue(c.q.Name) && !c.readerMaySkip(from, math.MaxUint64, false)) {
 			return found, errUnsettled
 		}
-		found.Recoverable = max(r.regainable, r.c.Regainable())
+		found.Recoverable = max(r.recoverable, r.c.RecoverableCount())
 		for i := range found.Hits {
 			hit, returns := &found.Hits[i], 0
 			hit.State, returns = r.c.process.StateOf(hit.Seq)

@@ -124,14 +124,7 @@ func TestSearchCountsMessagesThatMayReturn(t *testing.T) {
 		a := w.nodes[0]
 		w.SetPolicy("^q$", mirrored)
 		q := w.declare(a, "q")
-		w.synced(q, 2)
-		w.withRottenMessage(a, q)
-		w.kill(w.nodes[1])
-		w.store(a, q, "last")
-		w.kill(a)
-		a.rot()
-		a = w.restart(0)
-		w.synced(q, 1)
+		a = w.loseMessageThatAbsentMirrorHas(q)
 		time.Sleep(5 * time.Second)
 		if found, hits := a.search(q, selection.Step{}); len(hits) != 7 || found.Recoverable != 1 {
 			t.Errorf("while the mirror is away: %q, %d may return", hits, found.Recoverable)

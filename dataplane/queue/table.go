@@ -31,7 +31,7 @@ type KeyDecoder interface {
 type Copies interface {
 	// MayRegain reports whether another copy may still give back messages that this disk has lost.
 	MayRegain() bool
-	// Regainable returns how many lost messages another copy may still give back.
+	// RecoverableCount returns how many lost messages another copy may still give back.
 	RecoverableCount() int
 }
 

@@ -188,6 +188,8 @@ func TestStagedOnlyACrashFlagsWhatNobodyHad(t *testing.T) {
 		c.fill(n, "q", 2)
 		must(t, n.Stop())
 		n.Start()
+		// The confirm means that the disk has the queue's new epoch. A copy that has missed an epoch flags all messages for that reason.
+		c.fill(n, "q", 1)
 		n.takes("0", false)
 		n.PowerOff()
 		n.PowerOn()

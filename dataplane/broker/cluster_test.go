@@ -32,7 +32,8 @@ type member struct {
 func withComputers(t *testing.T, count int, conf string, test func(t *testing.T, n []*member)) {
 	t.Helper()
 	brokertest.Run(t, func(t *testing.T) {
-		conf = "loopback_users = none\nvm_memory_high_watermark.absolute = 1GiB\n" + conf
+		// Without the override, each node would read the real machine's memory limit at every measurement.
+		conf = "loopback_users = none\nvm_memory_high_watermark.absolute = 1GiB\ntotal_memory_available_override_value = 16GiB\n" + conf
 		hosts := []string{"a", "b", "c", "d", "e"}[:count]
 		for _, host := range hosts {
 			conf += fmt.Sprintf("\ncluster_formation.classic_config.nodes.%[1]s = rabbit@%[1]s", host)

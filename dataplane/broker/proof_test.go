@@ -20,7 +20,9 @@ func (m *member) refuse(kind memfs.OpKind, dir string, err error) {
 }
 
 func TestDiskWithoutInodesOrQuotaRaisesTheAlarm(t *testing.T) {
-	inCluster(t, 2, "", func(t *testing.T, n []*member) {
+	withComputers(t, 2, "disk_free_limit.absolute = 10MB", func(t *testing.T, n []*member) {
+		n[1].disk.Limit(256 << 20) // the node probes its quota by writing a share of the disk, which is slow on a large one
+		startAll(n...)
 		for kind, err := range map[memfs.OpKind]error{memfs.OpCreate: syscall.ENOSPC, memfs.OpWrite: syscall.EDQUOT} {
 			n[1].refuse(kind, "/data", err)
 			until(t, "the other node has the alarm", func() bool { return n[0].Alarms.All() == alarms.Disk })

@@ -24,6 +24,7 @@ func TestHeadersIndexAgreesWithASearch(t *testing.T) {
 		t.Fatal(err)
 	}
 	var bound []Binding
+	rules := map[string]*headersRule{} // by destination
 	for step := range 3000 {
 		if len(bound) > 0 && r.IntN(100) < step/35 {
 			i := r.IntN(len(bound))
@@ -35,11 +36,11 @@ func TestHeadersIndexAgreesWithASearch(t *testing.T) {
 			if err := tab.Bind(b); err != nil {
 				t.Fatal(err)
 			}
-			bound = append(bound, b)
+			bound, rules[b.Destination] = append(bound, b), newHeadersRule(b)
 		}
 		headers, want := table(), []string{}
 		for _, b := range bound {
-			if newHeadersRule(b).matches(headers) {
+			if rules[b.Destination].matches(headers) {
 				want = append(want, b.Destination)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -29,9 +30,7 @@ type listedPackage struct {
 
 func listPackages(t *testing.T) []listedPackage {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json=ImportPath,Imports,GoFiles,Doc", "./...")
-	cmd.Dir = "../.."
-	out, err := cmd.Output()
+	out, err := goList()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
@@ -46,6 +45,11 @@ func listPackages(t *testing.T) []listedPackage {
 		pkgs = append(pkgs, p)
 	}
 }
+
+// goList runs go list once for all tests.
+var goList = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("go", "list", "-C", "../..", "-json=ImportPath,Imports,GoFiles,Doc", "./...").Output()
+})
 
 // TestClocksAreArguments: cores that decide by the time do not read it.
 func TestClocksAreArguments(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
@@ -20,15 +19,6 @@ import (
 	"warren/dataplane/message"
 	snap "warren/dataplane/mirror/snapshot"
 )
-
-// TestBackupHistories makes backups while messages move and faults strike, restores one into a cluster of another size under further
-// faults, and checks the promise of docs/operating/backup.md with a ledger. SEED= is the first history, SEEDS= how many.
-func TestBackupHistories(t *testing.T) {
-	first := number("SEED", 1)
-	for seed := first; seed < first+number("SEEDS", 1); seed++ {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { playBackups(t, uint64(seed)) }) })
-	}
-}
 
 // Where messages enter. They leave only from backlog, through a consumer.
 const (

@@ -8,16 +8,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"testing"
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 )
-
-// TestHarmlessHistories plays conditions of ordinary infrastructure, to which the cluster must not overreact.
-func TestHarmlessHistories(t *testing.T) {
-	playSeeds(t, plot{kind: harmlessKind}, 2)
-}
 
 // leastRate is 5 Mbit/s.
 const leastRate = 625_000

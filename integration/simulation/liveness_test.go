@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"testing"
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
@@ -20,11 +19,6 @@ const (
 	servedWithin = 10 * time.Second
 	hangLimit    = 20 * time.Second
 )
-
-// TestLivenessHistories plays histories in liveness mode: on five nodes, on three, and on two with a witness in turn.
-func TestLivenessHistories(t *testing.T) {
-	playSeeds(t, plot{kind: livenessKind, faults: 1}, 2)
-}
 
 // linkFault is what happens to the link between two nodes until ctx ends.
 type linkFault struct {

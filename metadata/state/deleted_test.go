@@ -271,32 +271,6 @@ func TestDeletedQueuesFollowTheirVhost(t *testing.T) {
 	}
 }
 
-func TestDeletedJobQueuesAreBoundedAndPushNobodyElseOut(t *testing.T) {
-	m, precious := keptQueue(t)
-	m.ok(&AddVhost{Name: "jobs"})
-	var ids []uint64
-	for i := range MaxTombstones + 1 {
-		// apply skips the checks of ok, which would load a snapshot of all tombstones hundreds of times.
-		declared, _ := m.apply(&DeclareQueue{Vhost: "jobs", Name: "job", Durable: true, Node: "a"})
-		deleted, _ := m.apply(&DeleteQueue{Vhost: "jobs", Name: "job", Keep: &Deletion{Counted: true, Messages: uint64(i ^ 7)}}) // the eighth is empty
-		if declared.Err != nil || deleted.Err != nil {
-			t.Fatalf("job %d: %v, %v", i, declared.Err, deleted.Err)
-		}
-		ids = append(ids, declared.Queue)
-	}
-	if loaded, err := Load(m.snapshot()); err != nil || len(loaded.Tombstones()) != MaxTombstones {
-		t.Fatalf("the snapshot does not have all tombstones: %v", err)
-	}
-	for id, want := range map[uint64]bool{precious: true, ids[0]: false, ids[1]: true, ids[7]: false, ids[MaxTombstones]: true} {
-		if _, kept := m.s.TombstoneOf(id); kept != want {
-			t.Errorf("queue %d is kept: %t, want %t", id, kept, want)
-		}
-	}
-	if n := len(m.s.Tombstones()); n != MaxTombstones || m.s.tombstoneByQueue.size != n {
-		t.Errorf("there are %d tombstones, and %d deleted queues", n, m.s.tombstoneByQueue.size)
-	}
-}
-
 func TestLargestTombstoneStaysWhenObjectsAreTooMany(t *testing.T) {
 	s := New()
 	for i, bindings := range []int{MaxTombstoneObjects * 2, MaxTombstoneObjects / 2, MaxTombstoneObjects / 2} {

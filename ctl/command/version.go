@@ -10,7 +10,7 @@ import (
 // Version is the version of this build of Warren, and Commit is the commit that it was built from. This is the only place for the number:
 // the Makefile reads it from this file. A build may override both, to show how far it is from the release's tag.
 var (
-	Version = "0.8.0"
+	Version = "0.9.0"
 	Commit  = ""
 )
 

@@ -111,6 +111,9 @@ func ownFlags() map[string]ownFlag {
 		state.FeatureRelease8: {
 			"0.8.0", "Backlogs that return after a promotion, confirms on two disks, and all else that version 0.8 stores or sends",
 		},
+		state.FeatureRelease9: {
+			"0.9.0", "Everything that version 0.9 stores or sends and older versions cannot read",
+		},
 	}
 }
 

@@ -65,6 +65,8 @@ const (
 	FeatureRelease7 = "warren_0_7"
 	// FeatureRelease8: everything that version 0.8 adds to disk and wire.
 	FeatureRelease8 = "warren_0_8"
+	// FeatureRelease9: everything that version 0.9 adds to disk and wire.
+	FeatureRelease9 = "warren_0_9"
 )
 
 // SupportedFeatures are the flags that this version knows, sorted. A node names them in NodeUp.
@@ -76,6 +78,7 @@ func SupportedFeatures() []string {
 		FeatureRelease6,
 		FeatureRelease7,
 		FeatureRelease8,
+		FeatureRelease9,
 		FeatureAdoption,
 		FeatureBackup,
 		FeatureBatches,

@@ -14,7 +14,7 @@ const (
 const numRaiseFloor = 73
 
 // floorFeatures are all supported flags except that of the one release after FloorRelease.
-var floorFeatures = slices.DeleteFunc(SupportedFeatures(), func(name string) bool { return name == FeatureRelease8 })
+var floorFeatures = slices.DeleteFunc(SupportedFeatures(), func(name string) bool { return name == FeatureRelease8 || name == FeatureRelease9 })
 
 // FloorFeatures returns the flags of FloorRelease, sorted.
 func FloorFeatures() []string { return slices.Clone(floorFeatures) }

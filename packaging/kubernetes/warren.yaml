@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: warren
     app.kubernetes.io/instance: warren
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
 spec:
   maxUnavailable: 1
   selector:
@@ -24,7 +24,7 @@ metadata:
   labels:
     app.kubernetes.io/name: warren
     app.kubernetes.io/instance: warren
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
 stringData:
   warren.conf: |
     # The names of the nodes follow from those of the pods. Pods that are added later are let in by the others.
@@ -44,7 +44,7 @@ metadata:
   labels:
     app.kubernetes.io/name: warren
     app.kubernetes.io/instance: warren
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
 spec:
   type: ClusterIP
   selector:
@@ -73,7 +73,7 @@ metadata:
   labels:
     app.kubernetes.io/name: warren
     app.kubernetes.io/instance: warren
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -93,7 +93,7 @@ metadata:
   labels:
     app.kubernetes.io/name: warren
     app.kubernetes.io/instance: warren
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
 spec:
   replicas: 3
   serviceName: warren-nodes
@@ -108,7 +108,7 @@ spec:
       labels:
         app.kubernetes.io/name: warren
         app.kubernetes.io/instance: warren
-        app.kubernetes.io/version: "0.8.0"
+        app.kubernetes.io/version: "0.9.0"
       annotations:
         kubectl.kubernetes.io/default-container: warren
         warren/config: "9312bca25cdff150"
@@ -143,7 +143,7 @@ spec:
               app.kubernetes.io/instance: warren
       containers:
         - name: warren
-          image: "warren:0.8.0"
+          image: "warren:0.9.0"
           imagePullPolicy: IfNotPresent
           env:
             - name: POD_NAME

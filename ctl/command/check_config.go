@@ -18,8 +18,8 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 		Name:  "check-config",
 		Usage: "read the configuration, certificates and definitions as a start would, without starting",
 		Description: "It takes the options of 'warren server', listens nowhere and changes nothing, so the node may be running. " +
-			"Run it as the node's user. The exit status is 78 if the node would not start, if its metadata are damaged or " +
-			"missing, or if its certificate is not valid now.",
+			"Run it as the node's user, since a file or directory that this user cannot read stops the start. " +
+			"The exit status is 78 if the node would not start, if its metadata are damaged or missing, or if its certificate is not valid now.",
 		Flags: nodeFlags(),
 		Action: func(cc *cli.Context) error {
 			if cc.Args().Present() {

@@ -55,7 +55,7 @@ func exportDefinitionsCommand() command {
 				return err
 			}
 			dir := filepath.Dir(c.args[0])
-			if info, err := os.Stat(dir); c.args[0] != "-" && (err != nil || !info.IsDir()) {
+			if info, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) || (err == nil && !info.IsDir()) {
 				return &usageError{status: exitDataErr, text: fmt.Sprintf("Bad argument: Directory %s does not exist", dir)}
 			}
 			return nil
@@ -110,7 +110,7 @@ func importDefinitionsCommand() command {
 				return err
 			}
 			if name := definitionFile(c); name != "" {
-				if _, err := os.Stat(name); err != nil {
+				if _, err := os.Stat(name); errors.Is(err, os.ErrNotExist) { // reading the file reports any other error
 					return &usageError{status: exitDataErr, text: fmt.Sprintf("Bad argument: File %s does not exist", name)}
 				}
 			}

@@ -21,9 +21,9 @@ func withEnvFile(getenv func(string) string, file string) func(string) string {
 }
 
 // readScript returns the text of a shell script with its line ends normalised to line feeds. Everything but its comments must be valid
-// UTF-8.
+// UTF-8. A script that does not exist is empty.
 func readScript(file string) (string, error) {
-	content, err := textfile.Read(file)
+	content, _, err := textfile.ReadOptional(file)
 	if err != nil {
 		return "", err
 	}
@@ -152,6 +152,32 @@ func rabbitEnvFile(getenv func(string) string, etc string) string {
 	return filepath.Join(etc, "rabbitmq", "rabbitmq-env.conf")
 }
 
+// serviceEnvFile returns the file with the variables of the packaged service, or "" if etc is.
+func serviceEnvFile(etc string) string {
+	if etc == "" {
+		return ""
+	}
+	return filepath.Join(etc, "default", "warren")
+}
+
+// checkServiceEnvFile fails if the variables of the packaged service are unreadable. Under systemd that is no fault, because systemd has
+// read the file as root and has passed the variables on.
+func checkServiceEnvFile(env Env) error {
+	if _, err := readScript(serviceEnvFile(env.Etc)); err != nil && env.Getenv("INVOCATION_ID") == "" {
+		return fmt.Errorf("%w; let the node's user read it, or name the configuration with --config", err)
+	}
+	return nil
+}
+
+// warnOfUnreadableEnvFiles warns of each file of variables that the tool cannot read, since the node's name may be in it.
+func (c *call) warnOfUnreadableEnvFiles() {
+	for _, file := range []string{serviceEnvFile(c.env.Etc), rabbitEnvFile(c.env.Getenv, c.env.Etc)} {
+		if _, err := readScript(file); err != nil {
+			c.warn(fmt.Sprintf("%v; if that file names the node, pass the name with --node", err))
+		}
+	}
+}
+
 // checkEnvFile fails if rabbitmq-env.conf is unreadable, or if a variable in it that may restrict access needs a shell to be evaluated. The
 // node would otherwise start without that restriction.
 func checkEnvFile(env Env) error {
@@ -159,7 +185,7 @@ func checkEnvFile(env Env) error {
 	switch _, err := readScript(file); {
 	case errors.Is(err, os.ErrPermission):
 		return fmt.Errorf("%w; let the node's user read it, or name another file in RABBITMQ_CONF_ENV_FILE", err)
-	case err != nil && !errors.Is(err, os.ErrNotExist):
+	case err != nil:
 		return fmt.Errorf("%w; name another file in RABBITMQ_CONF_ENV_FILE", err)
 	}
 	restricting := []string{

@@ -17,6 +17,7 @@ import (
 	"warren/ctl/monitor/redact"
 	"warren/ctl/server/launch"
 	"warren/ctl/server/logtail"
+	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/broker/config"
 )
 
@@ -248,5 +249,5 @@ func logMessageOfTheDay(log *slog.Logger, path string) {
 		text = text[:maxMessageOfTheDay]
 		log.Warn("motd_file is larger than its limit, and only its beginning is logged", "limit_bytes", maxMessageOfTheDay)
 	}
-	log.Info("message of the day", "text", strings.TrimSpace(string(text)))
+	log.Info("message of the day", "text", strings.TrimSpace(string(textfile.Decode(text))))
 }

@@ -26,7 +26,7 @@ import (
 func SystemEnv() Env {
 	// The packaged service gets /etc/default/warren from its service manager. The tools read it here, because they need the node's name
 	// too. Variables that are still unset come from Bitnami's names, in Warren's container image, and last from rabbitmq-env.conf.
-	image := withBitnami(Env{Getenv: withEnvFile(os.Getenv, "/etc/default/warren")})
+	image := withBitnami(Env{Getenv: withEnvFile(os.Getenv, serviceEnvFile("/etc"))})
 	getenv := withEnvFile(image.Getenv, rabbitEnvFile(image.Getenv, "/etc"))
 	d := Dialer{Registry: locate.UserRegistry(os.Getenv), Cookie: os.Getenv(cookieVariable)}
 	d.LastCookie = func(node string) ([]byte, string) {

@@ -219,7 +219,7 @@ func readPIDFile(file string) (locate.Process, error) {
 	if err != nil {
 		return locate.Process{}, errorf(exitDataErr, "could not read the pid file: %v", err)
 	}
-	first, _, _ := strings.Cut(string(content), "\n")
+	first, _, _ := strings.Cut(string(textfile.Decode(content)), "\n")
 	pid, err := strconv.Atoi(strings.TrimSpace(first))
 	if err != nil || pid <= 0 {
 		return locate.Process{}, errorf(exitDataErr, "the pid file %s does not begin with a process ID", file)

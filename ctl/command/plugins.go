@@ -117,7 +117,7 @@ func listPlugins(ctx context.Context, c *call) error {
 	listed, on := c.enabledProtocols(ctx)
 	explicit = append(explicit, listed...)
 	for _, name := range stampPlugins() {
-		if slices.Contains(listedPluginNames("", c.env), name) {
+		if slices.Contains(c.listedPlugins(), name) {
 			explicit = append(explicit, name)
 		}
 	}

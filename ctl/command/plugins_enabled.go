@@ -36,11 +36,11 @@ var (
 
 // readEnabledPlugins applies RabbitMQ's list of enabled plugins to s: it turns on the event exchange, MQTT and STOMP if they are listed. It
 // returns a warning for each plugin whose feature Warren lacks, and for each port that is open although its plugin is not listed. It fails
-// if the trust store plugin is listed without a directory.
-func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning, err error) {
+// if the trust store plugin is listed without a directory. enabled is the result of listedPluginNames.
+func readEnabledPlugins(s *launch.Config, enabled []string, env Env) (warnings []config.Warning, err error) {
 	source, names, listed, err := rabbitPlugins(s.ConfigFile, env)
 	if err != nil {
-		warnings = append(warnings, config.Warning{File: source, Line: 1, Text: fmt.Sprintf("the enabled plugins are not known: %v", err)})
+		return nil, err
 	}
 	if slices.Contains(names, trustStorePlugin) && s.Config.UsesClientTLS() && s.Config.ClientTLS.TrustStore == "" {
 		return nil, fmt.Errorf("%s: %s without trust_store.directory is not supported; name the directory with the trusted certificates",
@@ -55,34 +55,41 @@ func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning, e
 		}
 	}
 	configFile := s.ConfigFile
-	s.ListedPlugins = func() launch.Plugins { return listedPlugins(configFile, env) }
-	on := s.ListedPlugins()
+	s.ListedPlugins = func() (launch.Plugins, error) {
+		now, err := listedPluginNames(configFile, env)
+		return featuresOfPlugins(now), err
+	}
+	on := featuresOfPlugins(enabled)
 	s.Config.EventExchange, s.Config.Plugins = on.EventExchange, on.Protocols
-	s.Config.Stamps.EnablePlugins(listedPluginNames(configFile, env))
+	s.Config.Stamps.EnablePlugins(enabled)
 	return warnings, nil
 }
 
-// listedPlugins returns the features that are turned on by RabbitMQ's list of plugins or by the list that rabbitmq-plugins keeps.
-func listedPlugins(configFile string, env Env) launch.Plugins {
-	names := listedPluginNames(configFile, env)
+// featuresOfPlugins returns the features that the named plugins turn on.
+func featuresOfPlugins(names []string) launch.Plugins {
 	return launch.Plugins{Protocols: protocolPlugins(names), EventExchange: slices.Contains(names, eventPlugin)}
 }
 
-// rabbitPlugins reads RabbitMQ's list of enabled plugins. source names the variable or file, and listed is false if there is no usable
-// list.
+// rabbitPlugins reads RabbitMQ's list of enabled plugins. source names the variable or file, and listed is false if there is no list.
 func rabbitPlugins(configFile string, env Env) (source string, names []string, listed bool, err error) {
 	if text := env.Getenv("RABBITMQ_ENABLED_PLUGINS"); text != "" {
 		return "environment variable RABBITMQ_ENABLED_PLUGINS", pluginName.FindAllString(text, -1), true, nil
 	}
 	source = enabledPluginsFile(configFile, env)
-	content, err := textfile.Read(source)
-	if errors.Is(err, os.ErrNotExist) {
-		return source, nil, false, nil
+	names, listed, err = readPluginList(source)
+	return source, names, listed, err
+}
+
+// readPluginList reads a file with a list of plugins, if the file exists.
+func readPluginList(file string) (names []string, exists bool, err error) {
+	content, exists, err := textfile.ReadOptional(file)
+	if err != nil {
+		return nil, false, fmt.Errorf("read the list of enabled plugins: %w", err)
 	}
-	if err == nil {
-		names, err = pluginNames(content)
+	if names, err = pluginNames(content); err != nil {
+		return nil, false, fmt.Errorf("read the list of enabled plugins in %s: %w", file, err)
 	}
-	return source, names, err == nil, err
+	return names, exists, nil
 }
 
 // pluginNames reads a list of plugins, in RabbitMQ's format or with one name in each line.
@@ -135,7 +142,7 @@ func enabledPluginsFile(configFile string, env Env) string {
 	}
 	if configFile != "" {
 		beside := filepath.Join(filepath.Dir(configFile), "enabled_plugins")
-		if _, err := os.Stat(beside); err == nil {
+		if _, err := os.Lstat(beside); !errors.Is(err, os.ErrNotExist) {
 			return beside
 		}
 	}

@@ -1,16 +1,12 @@
 package command
 
 import (
-	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
-
-	"warren/dataplane/base/files/textfile"
 )
 
 // pluginsFile returns the file in which rabbitmq-plugins lists the explicitly enabled plugins. Normally that is Warren's own file, with one
@@ -33,17 +29,11 @@ func (c *call) pluginsFile() (file string, ofRabbitMQ bool) {
 // explicitPlugins reads the list of explicitly enabled plugins. If no list has been saved, it returns the default list.
 func (c *call) explicitPlugins() ([]string, error) {
 	file, _ := c.pluginsFile()
-	text, err := textfile.Read(file)
-	if errors.Is(err, os.ErrNotExist) {
+	names, exists, err := readPluginList(file)
+	if err == nil && !exists {
 		return defaultPlugins(), nil
-	} else if err != nil {
-		return nil, fmt.Errorf("read the list of enabled plugins: %w", err)
 	}
-	names, err := pluginNames(text)
-	if err != nil {
-		return nil, fmt.Errorf("read the list of enabled plugins in %s: %w", file, err)
-	}
-	return names, nil
+	return names, err
 }
 
 // savePlugins writes the list of explicitly enabled plugins. In RabbitMQ's file, it keeps the entries for plugins that are not built into

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -23,11 +24,21 @@ func builtInPlugins() []string {
 func stampPlugins() []string { return []string{config.PluginTimestamp, config.PluginRoutingNode} }
 
 // listedPluginNames returns the plugins of two lists: RabbitMQ's own list of enabled plugins, and the list that Warren's rabbitmq-plugins
-// saves.
-func listedPluginNames(configFile string, env Env) []string {
-	_, names, _, _ := rabbitPlugins(configFile, env) // the node's start reports an unreadable list
-	own, _ := (&call{env: env}).explicitPlugins()    // rabbitmq-plugins reports an unreadable list
-	return slices.Concat(names, own)
+// saves. If only one list is readable, it returns that list's plugins with the error.
+func listedPluginNames(configFile string, env Env) ([]string, error) {
+	_, names, _, ofRabbitMQ := rabbitPlugins(configFile, env)
+	own, ofWarren := (&call{env: env}).explicitPlugins()
+	return slices.Concat(names, own), cmp.Or(ofRabbitMQ, ofWarren)
+}
+
+// listedPlugins is listedPluginNames for a tool, which only warns of an unreadable list, and does so once.
+func (c *call) listedPlugins() []string {
+	names, err := listedPluginNames("", c.env)
+	if err != nil && !c.warnedOfPluginList {
+		c.warnedOfPluginList = true
+		c.warn(err.Error() + "; its plugins are left out here")
+	}
+	return names
 }
 
 // protocolPlugins returns the protocol plugins among names.
@@ -38,7 +49,7 @@ func protocolPlugins(names []string) []string {
 // enabledProtocols returns the protocol plugins that this machine's lists name, and those that are actually on. A listener in the node's
 // configuration also turns a protocol on, so the node is asked; if it does not answer, on is derived from the lists.
 func (c *call) enabledProtocols(ctx context.Context) (listed, on []string) {
-	listed = protocolPlugins(listedPluginNames("", c.env))
+	listed = protocolPlugins(c.listedPlugins())
 	on = info.WithNeededPlugins(listed)
 	if c.set["offline"] {
 		return listed, on
@@ -59,7 +70,7 @@ func (c *call) disabledPlugins(ctx context.Context, names []string) []string {
 	}
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return slices.Contains(info.Plugins(), name) || slices.Contains(on, name) ||
-			slices.Contains(stampPlugins(), name) && slices.Contains(listedPluginNames("", c.env), name)
+			slices.Contains(stampPlugins(), name) && slices.Contains(c.listedPlugins(), name)
 	})
 }
 

@@ -75,8 +75,11 @@ func TestEnabledPluginsFile(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "enabled_plugins"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	node := &launch.Config{ConfigFile: filepath.Join(dir, "rabbitmq.conf"), Config: config.Default()}
-	warnings, err := readEnabledPlugins(node, Env{Getenv: func(string) string { return "" }})
+	node, file := &launch.Config{}, filepath.Join(dir, "rabbitmq.conf")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	warnings, err := readConfig(node, file, Env{Getenv: func(string) string { return "" }})
 	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0].Text, "clients of the stream protocol cannot connect") || !node.Config.EventExchange {
 		t.Errorf("warnings %v, event exchange %t, error %v", warnings, node.Config.EventExchange, err)
 	}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -92,6 +93,11 @@ func loadOrCreateCookie(s *launch.Config, env Env) error {
 		s.Cookie, err = locate.SetCookie(s.CookieFile, []byte(given))
 	} else {
 		s.Cookie, err = locate.EnsureCookie(s.CookieFile)
+	}
+	// The mark cannot be dropped, because the other nodes of a running cluster may have it in their cookies too.
+	if !bytes.Equal(textfile.Decode(s.Cookie), s.Cookie) {
+		s.Log.Warn("the cookie has a byte order mark, which counts as part of it; nodes and tools need a copy of this very file",
+			"file", s.CookieFile)
 	}
 	return err
 }

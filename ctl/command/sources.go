@@ -25,13 +25,20 @@ func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error
 	if err := checkEnvFile(env); err != nil {
 		return nil, configError(err)
 	}
+	if err := checkServiceEnvFile(env); err != nil && flag == "" {
+		return nil, configError(err)
+	}
+	plugins, err := listedPluginNames(s.ConfigFile, env)
+	if err != nil {
+		return nil, configError(err)
+	}
 	getenv, err := withSecretFiles(env.Getenv)
 	if err != nil {
 		return nil, configError(err)
 	}
 	sources := config.Sources{
 		Getenv: getenv, Node: s.Node, Open: config.OpenFiles,
-		WithoutMetricsPlugin: !slices.Contains(listedPluginNames(s.ConfigFile, env), metricsPlugin),
+		WithoutMetricsPlugin: !slices.Contains(plugins, metricsPlugin),
 	}
 	for _, name := range s.ConfigFiles {
 		content, err := textfile.Read(name)
@@ -45,7 +52,7 @@ func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error
 		return nil, configError(err)
 	}
 	s.Config.LoopbackPassword = env.bitnami.LoopbackPassword()
-	ofPlugins, err := readEnabledPlugins(s, env)
+	ofPlugins, err := readEnabledPlugins(s, plugins, env)
 	if err != nil {
 		return nil, configError(err)
 	}
@@ -84,12 +91,13 @@ func configFiles(flag string, env Env) (named string, all []string, err error) {
 		patterns = append([]string{usual("rabbitmq/rabbitmq.conf"), usual("rabbitmq/rabbitmq.config")}, patterns...)
 	}
 	for _, pattern := range patterns {
-		found, err := filepath.Glob(pattern) // sorted
+		found, err := textfile.Find("", pattern)
 		if err != nil {
-			return "", nil, fmt.Errorf("find configuration %s: %w", pattern, err)
+			return "", nil, configError(fmt.Errorf("look for the configuration %s: %w; let user %d read it, or name one file with --config",
+				pattern, err, os.Getuid()))
 		}
 		for _, name := range found {
-			if info, err := os.Stat(name); (err != nil || !info.IsDir()) && !slices.Contains(all, name) {
+			if !slices.Contains(all, name) {
 				all = append(all, name)
 			}
 		}
@@ -99,7 +107,7 @@ func configFiles(flag string, env Env) (named string, all []string, err error) {
 
 // filesLeftOut warns of the files that --config keeps from being read.
 func filesLeftOut(read []string, env Env) (warnings []config.Warning) {
-	_, usual, _ := configFiles("", env) // the first call has already reported any relevant error
+	_, usual, _ := configFiles("", env) // an error is possible only with --config, and then those files are not needed
 	for _, name := range usual {
 		if !slices.Contains(read, name) {
 			warnings = append(warnings, config.Warning{File: name, Line: 1, Text: "this file is not read: --config names the only one"})
@@ -114,7 +122,7 @@ func findConfig(file string) string {
 		return file
 	}
 	for _, extension := range []string{".conf", ".config"} {
-		if _, err := os.Stat(file + extension); err == nil {
+		if _, err := os.Lstat(file + extension); !errors.Is(err, os.ErrNotExist) {
 			return file + extension
 		}
 	}

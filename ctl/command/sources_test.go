@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -53,6 +54,59 @@ func TestRestrictionsThatCannotBeReadEndTheStart(t *testing.T) {
 	} {
 		if _, err := readConfig(&launch.Config{}, "", env); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}
+
+// A link to itself stands for any error other than "does not exist". Unlike a missing permission, it also stops root.
+func TestUnreadablePlaceEndsTheStart(t *testing.T) {
+	for _, place := range []string{
+		"rabbitmq", "rabbitmq/rabbitmq.conf", "rabbitmq/conf.d", "rabbitmq/conf.d/1.conf", "rabbitmq/advanced.config", "rabbitmq/enabled_plugins",
+		"rabbitmq/rabbitmq-env.conf", "warren/conf.d", "warren/enabled_plugins", "warren/included", "default/warren",
+	} {
+		for _, target := range []string{filepath.Base(place), "nowhere"} {
+			env := etcWith(t, map[string]string{"warren/warren.conf": "include included/*.conf"}, nil)
+			link := filepath.Join(env.Etc, place)
+			if err := errors.Join(os.MkdirAll(filepath.Dir(link), 0o700), os.Symlink(target, link)); err != nil {
+				t.Fatal(err)
+			}
+			_, err := readConfig(&launch.Config{}, "", env)
+			if exit, ok := errors.AsType[*exitError](err); !ok || exit.status != exitConfig || !strings.Contains(exit.text, link) {
+				t.Errorf("%s leads to %s: got %v, want status 78 and the path", place, target, err)
+			}
+		}
+	}
+}
+
+// A container engine mounts an empty directory if the file to mount is missing.
+func TestDirectoryInPlaceOfAFileEndsTheStart(t *testing.T) {
+	for _, place := range []string{"rabbitmq/rabbitmq.conf", "rabbitmq/conf.d/1.conf", "rabbitmq/enabled_plugins"} {
+		_, err := readConfig(&launch.Config{}, "", etcWith(t, map[string]string{place + "/x": ""}, nil))
+		if err == nil || !strings.Contains(err.Error(), place+": is a directory") {
+			t.Errorf("%s: got %v", place, err)
+		}
+	}
+}
+
+func TestSystemdReadsTheVariablesOfTheService(t *testing.T) {
+	env := etcWith(t, map[string]string{"default/warren/x": ""}, map[string]string{"INVOCATION_ID": "1"})
+	if _, err := readConfig(&launch.Config{}, "", env); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestToolWarnsOfUnreadableFiles(t *testing.T) {
+	env := etcWith(t, map[string]string{"rabbitmq/enabled_plugins/x": "", "rabbitmq/rabbitmq-env.conf/x": ""}, nil)
+	var out, warnings strings.Builder
+	env.Stdout, env.Stderr = &out, &warnings
+	env.Hostname = func() (string, error) { return "host", nil }
+	env.Dial = func(context.Context, Target) (Client, error) { return nil, errors.New("no node runs") }
+	if status := Main(t.Context(), []string{"rabbitmq-plugins", "list"}, env, nil); status != exitOK {
+		t.Fatalf("status %d: %s", status, &warnings)
+	}
+	for _, file := range []string{"enabled_plugins", "rabbitmq-env.conf"} {
+		if n := strings.Count(warnings.String(), file+": is a directory"); n != 1 {
+			t.Errorf("%d warnings of %s in %q, want one", n, file, &warnings)
 		}
 	}
 }

@@ -108,7 +108,8 @@ type call struct {
 	conn       Client // the connection to the node; nil until client has made it
 	// assumedNode holds the default node name if the user gave only --address. node then holds the address, until the node has reported its
 	// real name.
-	assumedNode string
+	assumedNode        string
+	warnedOfPluginList bool // see listedPlugins
 }
 
 // tool is one of the command line tools.
@@ -155,6 +156,9 @@ func runTool(ctx context.Context, t *tool, argv []string, env Env) int {
 	if c.set["help"] {
 		print(env.Stdout, t.helpFor(cmd))
 		return exitOK
+	}
+	if c.text["node"] == "" && c.text["address"] == "" {
+		c.warnOfUnreadableEnvFiles()
 	}
 	err := c.execute(ctx)
 	if c.conn != nil {

@@ -73,7 +73,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 		switch next {
 		case broker.NextNode:
 			if last != nil {
-				cfg.Config = lists.next(*cfg.Config, last.EnabledPlugins())
+				cfg.Config = lists.next(*cfg.Config, last.EnabledPlugins(), cfg.Log)
 				settings.Config = cfg.Config
 			}
 			of := wireApplication(cfg, &settings, serve)

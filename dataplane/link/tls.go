@@ -18,7 +18,7 @@ type TLSFiles struct {
 // authority has signed. The client accepts only such servers, under the host name or address that it dials. The files are read once, so a
 // renewed certificate takes effect at the next start. Load fails if a file is missing or invalid.
 func (f TLSFiles) Load() (server, client *tls.Config, err error) {
-	pem, err := textfile.Read(f.CA)
+	pem, err := textfile.ReadPEM(f.CA)
 	if err != nil {
 		return nil, nil, fmt.Errorf("link: read the inter-node CA file: %w", err)
 	}

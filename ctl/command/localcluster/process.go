@@ -99,8 +99,8 @@ func (c *Cluster) spawn(n Node, binary string) (*child, error) {
 	if _, err := locate.EnsureCookie(n.CookieFile); err != nil {
 		return fail(err)
 	}
-	extra, err := textfile.Read(n.ExtraConfigFile())
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
+	extra, _, err := textfile.ReadOptional(n.ExtraConfigFile())
+	if err != nil {
 		return fail(err)
 	}
 	text := c.config(n)

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -54,7 +53,7 @@ func readDefinitions(path string) (all []admin.Definition, err error) {
 		return nil, fmt.Errorf("load_definitions: %w", err)
 	}
 	if info.IsDir() {
-		if files, err = filepath.Glob(filepath.Join(path, "*.json")); err != nil {
+		if files, err = textfile.Find(path, "*.json"); err != nil {
 			return nil, fmt.Errorf("load_definitions: %w", err)
 		}
 	}

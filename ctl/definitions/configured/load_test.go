@@ -12,7 +12,10 @@ import (
 
 func TestDirectoryIsLoadedInOrderAndMarked(t *testing.T) {
 	cfg := config.Default()
-	cfg.Definitions = t.TempDir()
+	cfg.Definitions = filepath.Join(t.TempDir(), "[site]") // a name, not a pattern
+	if err := os.Mkdir(cfg.Definitions, 0o700); err != nil {
+		t.Fatal(err)
+	}
 	load := func(name, text string) ([]admin.Definition, error) {
 		if err := os.WriteFile(filepath.Join(cfg.Definitions, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

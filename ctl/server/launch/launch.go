@@ -45,7 +45,7 @@ type Config struct {
 	CloseLog  func() error
 	Version   string
 	// ListedPlugins reads the lists of enabled plugins again. It is nil if there are no such lists.
-	ListedPlugins func() Plugins
+	ListedPlugins func() (Plugins, error)
 	// NextStart reads the configuration and the cookie as a start would now, and changes nothing. The result has no Cookie if that start
 	// would generate one. NextStart is nil if the configuration cannot be read again.
 	NextStart func() (Config, error)

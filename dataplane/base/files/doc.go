@@ -3,6 +3,6 @@
 // Each of its parts imports only the parts below it in this list:
 //
 //   - spool: temporary files for the bytes that slow clients have yet to read or to complete.
-//   - textfile: the reading of text files as editors save them, with byte order marks and Windows line ends.
+//   - textfile: the search for users' files, and the reading of text as editors save them, with byte order marks and Windows line ends.
 //   - vfs: the interface to the file system, through which tests simulate crashes and failing disks.
 package files

@@ -58,8 +58,8 @@ func (p *parser) include(at place, pattern string) (lines []line) {
 // OpenFiles is Sources.Open for the file system. A pattern with wildcards may match nothing; a plain name must exist.
 func OpenFiles(pattern string) (files []File, err error) {
 	names := []string{pattern}
-	if strings.ContainsAny(pattern, "*?[") {
-		if names, err = filepath.Glob(pattern); err != nil {
+	if textfile.HasWildcards(pattern) {
+		if names, err = textfile.Find("", pattern); err != nil {
 			return nil, err
 		}
 	}

@@ -131,9 +131,7 @@ func (e Environment) Getenv(variable string) string {
 func (e Environment) file(name string) string {
 	for _, dir := range []string{"bitnami/rabbitmq/conf", "opt/bitnami/rabbitmq/etc/rabbitmq"} {
 		path := filepath.Join(e.root, dir, name)
-		_, ofDir := os.Stat(filepath.Dir(path))
-		_, err := os.Lstat(path)
-		if e.getenv != nil && ofDir == nil && !errors.Is(err, os.ErrNotExist) {
+		if found, err := textfile.Find(e.root, filepath.Join(dir, name)); e.getenv != nil && (err != nil || len(found) > 0) {
 			return path
 		}
 	}

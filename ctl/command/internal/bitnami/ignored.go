@@ -2,9 +2,9 @@ package bitnami
 
 import (
 	"maps"
-	"path/filepath"
-	"slices"
 	"strings"
+
+	"warren/dataplane/base/files/textfile"
 )
 
 // unsupported maps the variables of Bitnami's image for which Warren has no setting to the reason.
@@ -81,8 +81,11 @@ func (e Environment) UnsupportedWarnings(internodeTLS bool) (texts []string) {
 	if e.getenv == nil {
 		return nil
 	}
-	scripts, _ := filepath.Glob(filepath.Join(e.root, "docker-entrypoint-initdb.d", "*.sh")) // the pattern is well-formed
-	for _, script := range slices.Sorted(slices.Values(scripts)) {
+	scripts, err := textfile.Find(e.root, "docker-entrypoint-initdb.d/*.sh")
+	if err != nil {
+		texts = append(texts, "No script in docker-entrypoint-initdb.d is run, and the scripts cannot be listed: "+err.Error()+".")
+	}
+	for _, script := range scripts {
 		texts = append(texts, "The script "+script+" is not run. Run it in the container after 'rabbitmqctl await_startup', or load definitions.")
 	}
 	if e.hasTLS("SSL_") && !internodeTLS {

@@ -45,7 +45,7 @@ func newAPI(o *options) (*api, error) {
 func tlsOf(o *options) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: o.flag("ssl-insecure")} //nolint:gosec // the user asks for it
 	if file := *o.text["ssl-ca-cert-file"]; file != "" {
-		text, err := textfile.Read(file)
+		text, err := textfile.ReadPEM(file)
 		if err != nil {
 			return nil, fmt.Errorf("*** %w", err)
 		}

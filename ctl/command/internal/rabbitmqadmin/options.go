@@ -2,6 +2,7 @@ package rabbitmqadmin
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -26,6 +27,7 @@ type options struct {
 	sortReverse bool // reverse the sort order
 	depth       int
 	limit       time.Duration // the timeout of a request
+	warning     string        // a line for standard error, or ""
 	words       []string      // the command and its arguments
 }
 
@@ -122,6 +124,9 @@ func (o *options) applyConfigFile() error {
 	if err != nil {
 		if file != "" {
 			return fmt.Errorf("*** Could not read %s: %w", path, err)
+		}
+		if !errors.Is(err, os.ErrNotExist) {
+			o.warning = fmt.Sprintf("Warning: %v; the options in that file are not used\n", err)
 		}
 		return nil
 	}

@@ -45,6 +45,7 @@ func run(args []string, stdin io.Reader, stderr io.Writer, version string) (stri
 	if err != nil {
 		return "", err
 	}
+	_, _ = io.WriteString(stderr, o.warning) // there is nowhere to report a failure
 	switch {
 	case o.flag("version"):
 		return "rabbitmqadmin " + version, nil

@@ -1,7 +1,6 @@
 package textfile
 
 import (
-	"crypto/tls"
 	"fmt"
 	"io"
 	"os"
@@ -37,17 +36,4 @@ func sizeText(bytes int64) string {
 		return fmt.Sprintf("%d MiB", bytes>>20)
 	}
 	return fmt.Sprintf("%d bytes", bytes)
-}
-
-// ReadKeyPair is tls.LoadX509KeyPair with the limit of Read.
-func ReadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	certificate, err := Read(certFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	key, err := Read(keyFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	return tls.X509KeyPair(certificate, key)
 }

@@ -1,4 +1,4 @@
-// Package textfile reads text files as editors and shells save them, on Windows too.
+// Package textfile finds the files that users write, and reads text files as editors and shells save them, on Windows too.
 package textfile
 
 import (
@@ -14,9 +14,10 @@ import (
 )
 
 // Decode removes a byte order mark, and converts the text to UTF-8 if the mark is that of UTF-16. A text without a mark stays as it is.
+// Marks at the start of later lines, which remain when files are joined, are removed too.
 func Decode(text []byte) []byte {
 	decoded, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), text) // these transformers refuse no input
-	return decoded
+	return bytes.ReplaceAll(decoded, []byte("\n\ufeff"), []byte("\n"))
 }
 
 // Lines yields the lines of a text without their terminators: a carriage return, a line feed, or both. The text after the last terminator

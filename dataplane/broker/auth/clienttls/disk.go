@@ -43,6 +43,11 @@ func (d timedReader) readFile(name string) ([]byte, error) {
 	return callWithTimeout(d, filepath.Dir(name), name, textfile.Read)
 }
 
+func (d timedReader) readPEM(name string) ([]byte, error) {
+	content, err := d.readFile(name)
+	return textfile.CleanPEM(content), err
+}
+
 func (d timedReader) stat(name string) (fs.FileInfo, error) {
 	return callWithTimeout(d, filepath.Dir(name), name, os.Stat)
 }
@@ -51,8 +56,8 @@ func (d timedReader) readDir(name string) ([]fs.DirEntry, error) {
 	return callWithTimeout(d, name, name, os.ReadDir)
 }
 
-// ReadConfigured reads a file that the configuration names, and gives up if its file system hangs.
-func ReadConfigured(name string) ([]byte, error) { return inService.readFile(name) }
+// ReadConfigured reads a PEM file that the configuration names, and gives up if its file system hangs.
+func ReadConfigured(name string) ([]byte, error) { return inService.readPEM(name) }
 
 // stamp identifies a version of a file's contents. It includes the change time (ctime), which tools cannot set as they can the modification
 // time.

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/broker/config"
 )
 
@@ -185,7 +186,7 @@ func (d timedReader) authorities(group, file string) (*x509.CertPool, []byte, er
 		return nil, nil, fmt.Errorf("%s.cacertfile: %w", group, err)
 	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(text) {
+	if !pool.AppendCertsFromPEM(textfile.CleanPEM(text)) {
 		return nil, nil, fmt.Errorf("%s.cacertfile: %s holds no certificate in PEM form", group, file)
 	}
 	return pool, text, nil
@@ -193,11 +194,11 @@ func (d timedReader) authorities(group, file string) (*x509.CertPool, []byte, er
 
 // keyPair reads a certificate and its key, which may be encrypted. group is the prefix of the configuration keys that errors name.
 func (d timedReader) keyPair(group string, o config.ClientTLS) (own tls.Certificate, err error) {
-	chain, err := d.readFile(o.CertFile)
+	chain, err := d.readPEM(o.CertFile)
 	if err != nil {
 		return own, fmt.Errorf("%s.certfile: %w", group, err)
 	}
-	text, err := d.readFile(o.KeyFile)
+	text, err := d.readPEM(o.KeyFile)
 	if err != nil {
 		return own, fmt.Errorf("%s.keyfile: %w", group, err)
 	}

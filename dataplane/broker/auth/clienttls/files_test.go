@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -89,6 +90,29 @@ func TestUnusableFiles(t *testing.T) {
 				t.Errorf("%s, %s, %s: %v; want %q", c.cert, c.key, c.authorities, err, part)
 			}
 		}
+	}
+}
+
+// Files that were saved with byte order marks and then joined have a mark before every block.
+func TestJoinedFilesWithByteOrderMarks(t *testing.T) {
+	own, other := issue(t, &x509.Certificate{}), issue(t, &x509.Certificate{})
+	mark := []byte("\ufeff")
+	joined := slices.Concat(mark, own.certPEM(), mark, other.certPEM(), mark, own.keyPEM(t))
+	file := write(t, t.TempDir(), "all.pem", joined)
+	if pair, err := atStart.keyPair("ssl_options", config.ClientTLS{TLS: config.TLS{CertFile: file, KeyFile: file}}); len(pair.Certificate) != 2 {
+		t.Errorf("a listener's chain has %d certificates: %v", len(pair.Certificate), err)
+	}
+	if pair, err := LoadKeyPair(file, file, ""); len(pair.Certificate) != 2 {
+		t.Errorf("the chain that a URI names has %d certificates: %v", len(pair.Certificate), err)
+	}
+	if trusted, err := parseCertificates(joined); len(trusted) != 2 {
+		t.Errorf("the trust store has %d certificates: %v", len(trusted), err)
+	}
+	both := x509.NewCertPool()
+	both.AddCert(own.Certificate)
+	both.AddCert(other.Certificate)
+	if pool, _, err := atStart.authorities("ssl_options", file); !both.Equal(pool) {
+		t.Errorf("an authority is missing: %v", err)
 	}
 }
 

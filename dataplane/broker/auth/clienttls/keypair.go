@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"warren/dataplane/base/files/textfile"
 )
 
 // MaxFileSize is the size limit for a file of certificates or keys that a URI names. For comparison, the certificates of all public
@@ -29,7 +31,7 @@ func LoadKeyPair(certFile, keyFile, password string) (tls.Certificate, error) {
 	return tls.X509KeyPair(cert, key)
 }
 
-// ReadFile reads a file of certificates or keys that a user has named. It must be a regular file: a device may have no
+// ReadFile reads a PEM file of certificates or keys that a user has named. It must be a regular file: a device may have no
 // end, a FIFO may never answer, and merely opening either can have effects.
 func ReadFile(name string) ([]byte, error) {
 	return callWithTimeout(inService, filepath.Dir(name), name, readRegular) // inService is a running node's timeout for a file system that hangs
@@ -55,5 +57,5 @@ func readRegular(name string) ([]byte, error) {
 	if len(content) > MaxFileSize {
 		return nil, fmt.Errorf("%s is larger than %d MiB, the limit for certificates and keys", name, MaxFileSize>>20)
 	}
-	return content, err
+	return textfile.CleanPEM(content), err
 }

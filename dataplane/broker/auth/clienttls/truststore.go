@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"warren/dataplane/base/files/textfile"
 )
 
 // derBlocks returns the PEM blocks of some types, or the content itself if it is not PEM.
 func derBlocks(content []byte, kinds ...string) (all [][]byte) {
-	block, rest := pem.Decode(content)
+	block, rest := pem.Decode(textfile.CleanPEM(content))
 	if block == nil {
 		return [][]byte{content}
 	}

@@ -49,7 +49,7 @@ type keys struct {
 func newKeys(cfg config.OAuth2, log *slog.Logger) (*keys, error) {
 	k := &keys{cfg: cfg, log: log, own: map[string]any{}, asking: make(chan struct{}, 1)}
 	for name, path := range cfg.SigningKeys {
-		text, err := textfile.Read(path)
+		text, err := textfile.ReadPEM(path)
 		if err != nil {
 			return nil, fmt.Errorf("auth_oauth2.signing_keys.%s: %w", name, err)
 		}

@@ -12,7 +12,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/admin/format"
-	"warren/ctl/command/internal/secretfile"
+	"warren/ctl/command/internal/outfile"
 	"warren/ctl/definitions"
 	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/broker/config"
@@ -82,8 +82,9 @@ func exportDefinitions(ctx context.Context, c *call, node Client) error {
 		print(c.env.Stdout, b.String()+"\n")
 		return nil
 	}
-	// The file contains password hashes.
-	if err := secretfile.WriteFile(c.args[0], b.Bytes()); err != nil {
+	// The file contains password hashes, so only one user may read it. That is the node's user, since the node may be told to load it.
+	owners := []string{nodeCookieFile(c.env, c.target()), filepath.Dir(c.args[0])}
+	if err := outfile.Write(c.args[0], b.Bytes(), outfile.New{Mode: 0o600, OwnerFrom: owners}); err != nil {
 		return errorf(exitSoftware, "%v", err)
 	}
 	return c.done()

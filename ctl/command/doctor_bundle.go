@@ -2,6 +2,7 @@ package command
 
 import (
 	"archive/tar"
+	"bytes"
 	"compress/gzip"
 	"context"
 	"encoding/json"
@@ -10,14 +11,12 @@ import (
 	"net/url"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/google/renameio/v2"
-
 	"warren/ctl/admin"
+	"warren/ctl/command/internal/outfile"
 	"warren/ctl/monitor/redact"
 	"warren/dataplane/base/info"
 )
@@ -99,17 +98,14 @@ func topologyFiles(ctx context.Context, node Client) ([]admin.BundleFile, error)
 	return []admin.BundleFile{jsonFile("queues.json", copies), jsonFile("policies.json", policies)}, nil
 }
 
-// writeArchive atomically writes files as a .tar.gz archive that only its owner can read.
+// writeArchive writes files as a .tar.gz archive. Only its owner can read a new archive.
 func writeArchive(file string, files []admin.BundleFile) error {
 	if existing, err := os.Lstat(file); err == nil && !existing.Mode().IsRegular() {
 		return errors.New("it exists, and is no regular file")
 	}
-	out, err := renameio.TempFile(filepath.Dir(file), file) // mode 0600
-	if err != nil {
-		return err
-	}
-	defer out.Cleanup()
-	zipped := gzip.NewWriter(out)
+	var out bytes.Buffer
+	var err error
+	zipped := gzip.NewWriter(&out)
 	archive := tar.NewWriter(zipped)
 	now := time.Now().Truncate(time.Second) // the tar writer would round the time, possibly into the future
 	for _, f := range files {
@@ -124,5 +120,5 @@ func writeArchive(file string, files []admin.BundleFile) error {
 	if err = errors.Join(err, archive.Close(), zipped.Close()); err != nil {
 		return err
 	}
-	return out.CloseAtomicallyReplace()
+	return outfile.Write(file, out.Bytes(), outfile.New{Mode: 0o600})
 }

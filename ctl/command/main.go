@@ -79,7 +79,8 @@ func runAdmin(args []string, env Env) int {
 	if stdin == nil {
 		stdin = strings.NewReader("")
 	}
-	return rabbitmqadmin.Run(args, stdin, env.Stdout, env.Stderr, amqp.DefaultProduct().Version)
+	node, _ := defaultNode(env) // without a name, any node of this host will do
+	return rabbitmqadmin.Run(args, stdin, env.Stdout, env.Stderr, amqp.DefaultProduct().Version, nodeCookieFile(env, Target{Node: node}))
 }
 
 // report prints err to w and returns the exit status.

@@ -1,12 +1,13 @@
 package command
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"warren/ctl/command/internal/outfile"
 )
 
 // pluginsFile returns the file in which rabbitmq-plugins lists the explicitly enabled plugins. Normally that is Warren's own file, with one
@@ -40,13 +41,14 @@ func (c *call) explicitPlugins() ([]string, error) {
 // Warren.
 func (c *call) savePlugins(names []string) error {
 	file, ofRabbitMQ := c.pluginsFile()
+	forNode := outfile.New{Mode: 0o644, OwnerFrom: []string{filepath.Dir(file)}} // a node does not start with a list that it cannot read
 	if !ofRabbitMQ {
-		return os.WriteFile(file, []byte(strings.Join(names, "\n")+"\n"), 0o644)
+		return outfile.Write(file, []byte(strings.Join(names, "\n")+"\n"), forNode)
 	}
 	before, err := c.explicitPlugins()
 	if err != nil {
 		return err
 	}
 	names = slices.Concat(names, missingPlugins(before))
-	return os.WriteFile(file, []byte("["+strings.Join(names, ",")+"].\n"), 0o644)
+	return outfile.Write(file, []byte("["+strings.Join(names, ",")+"].\n"), forNode)
 }

@@ -134,3 +134,16 @@ func volumeCookie(node string, env Env) (secret []byte, source string) {
 	}
 	return nil, ""
 }
+
+// nodeCookieFile returns the file from which a tool takes the node's cookie, or "" if there is none. The file belongs to the node's user.
+func nodeCookieFile(env Env, node Target) string {
+	if env.CookieFile != nil {
+		if file, err := env.CookieFile(node); err == nil {
+			return file
+		}
+	}
+	if layout, inImage := volume.DetectLayout(env.Getenv); inImage {
+		return filepath.Join(layout.DataDir(node.Node), locate.CookieName)
+	}
+	return ""
+}

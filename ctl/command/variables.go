@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"warren/ctl/command/internal/bitnami"
+	"warren/ctl/command/internal/outfile"
 	"warren/ctl/command/internal/volume"
 )
 
@@ -90,8 +91,8 @@ func writePIDFile(file string, getenv func(string) string) (remove func() error,
 	if file == "" {
 		return remove, nil
 	}
-	_ = os.Mkdir(filepath.Dir(file), 0o755) // a new volume lacks the directory; WriteFile reports any failure
-	if err := os.WriteFile(file, []byte(strconv.Itoa(os.Getpid())), 0o644); err != nil {
+	_ = os.Mkdir(filepath.Dir(file), 0o755) // a new volume lacks the directory; Write reports any failure
+	if err := outfile.Write(file, []byte(strconv.Itoa(os.Getpid())), outfile.New{Mode: 0o644}); err != nil {
 		return remove, fmt.Errorf("write RABBITMQ_PID_FILE: %w", err)
 	}
 	if keep := getenv("RABBITMQ_KEEP_PID_FILE_ON_EXIT"); keep != "" && keep != "0" && keep != "no" && keep != "false" {

@@ -37,6 +37,8 @@ type Dir struct {
 	path  string
 	locks []*os.File
 	trust verificationCache
+	// owner is set if root writes to the backups of another user, who gets the new files at Close.
+	owner *unix.Stat_t
 }
 
 func newDirAt(path string) *Dir {
@@ -83,6 +85,10 @@ func OpenForWriting(path string, create bool) (_ *Dir, err error) {
 			err = fmt.Errorf("%s: %w; it is a standby's, which keeps only its last cut", path, vfs.ErrLocked)
 		}
 		return nil, err
+	}
+	var format unix.Stat_t
+	if os.Geteuid() == 0 && unix.Stat(d.join(formatFile), &format) == nil && format.Uid != 0 {
+		d.owner = &format
 	}
 	if err := d.prepare(); err != nil {
 		return nil, errors.Join(fmt.Errorf("prepare %s: %w", path, err), d.Close())
@@ -168,6 +174,12 @@ func (d *Dir) lock(name string, flag, how int) error {
 
 // Close releases the directory.
 func (d *Dir) Close() (err error) {
+	if d.owner != nil {
+		if fault := vfs.ChownRootFiles(d.path, int(d.owner.Uid), int(d.owner.Gid)); fault != nil {
+			err = fmt.Errorf("give the new files to the owner of the backups: %w; run: chown -R %d:%d %s", fault, d.owner.Uid, d.owner.Gid, d.path)
+		}
+		d.owner = nil
+	}
 	for _, f := range d.locks {
 		err = errors.Join(err, f.Close())
 	}

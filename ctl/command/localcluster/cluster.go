@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin/locate"
+	"warren/ctl/command/internal/outfile"
 	"warren/dataplane/broker/config"
 )
 
@@ -116,7 +117,7 @@ func Create(dir string, nodes, portOffset int) (*Cluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make a cluster in %s: %w", dir, err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "cluster.json"), append(content, '\n'), 0o644); err != nil {
+	if err := outfile.Write(filepath.Join(dir, "cluster.json"), append(content, '\n'), outfile.New{Mode: 0o644}); err != nil {
 		return nil, fmt.Errorf("make a cluster in %s: %w", dir, err)
 	}
 	return &Cluster{dir: dir, layout: want}, nil

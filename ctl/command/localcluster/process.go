@@ -15,7 +15,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"warren/ctl/admin/locate"
-	"warren/ctl/command/internal/secretfile"
+	"warren/ctl/command/internal/outfile"
 	"warren/dataplane/base/files/textfile"
 )
 
@@ -107,7 +107,7 @@ func (c *Cluster) spawn(n Node, binary string) (*child, error) {
 	if hasManagement(binary) {
 		text += n.managementConfig()
 	}
-	if err := secretfile.WriteFile(n.ConfigFile(), append([]byte(text), textfile.Decode(extra)...)); err != nil {
+	if err := outfile.Write(n.ConfigFile(), append([]byte(text), textfile.Decode(extra)...), outfile.New{Mode: 0o600}); err != nil {
 		return fail(err)
 	}
 	log, err := os.OpenFile(n.LogFile(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)

@@ -5,18 +5,21 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/url"
-	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
+	"warren/ctl/command/internal/outfile"
 	"warren/dataplane/base/files/textfile"
 )
 
 // Run executes the arguments of rabbitmqadmin and returns the exit status: 0, or 1 with the reason on stderr. version is the RabbitMQ
 // version with which the tool is compatible.
-func Run(args []string, stdin io.Reader, stdout, stderr io.Writer, version string) int {
-	text, err := run(args, stdin, stderr, version)
+// nodeFile is a file that belongs to the user of the node on this host, or "".
+func Run(args []string, stdin io.Reader, stdout, stderr io.Writer, version, nodeFile string) int {
+	text, err := run(args, stdin, stderr, version, nodeFile)
 	if err != nil {
 		_, _ = fmt.Fprintf(stderr, "%s\n\n", strings.TrimRight(err.Error(), "\n")) // there is nowhere to report a failed write
 		return 1
@@ -35,12 +38,13 @@ func usagef(format string, args ...any) error {
 // tool is the state of one invocation. It has a method for each subcommand, which returns the text to print.
 type tool struct {
 	*options
-	api   *api
-	stdin io.Reader
+	api      *api
+	stdin    io.Reader
+	nodeFile string // see Run
 }
 
 // run parses the command line and runs its subcommand. It returns the text to print.
-func run(args []string, stdin io.Reader, stderr io.Writer, version string) (string, error) {
+func run(args []string, stdin io.Reader, stderr io.Writer, version, nodeFile string) (string, error) {
 	o, err := readOptions(args)
 	if err != nil {
 		return "", err
@@ -58,7 +62,7 @@ func run(args []string, stdin io.Reader, stderr io.Writer, version string) (stri
 	case o.words[0] == "help":
 		return commands(), nil
 	}
-	t := &tool{options: o, stdin: stdin}
+	t := &tool{options: o, stdin: stdin, nodeFile: nodeFile}
 	if t.api, err = newAPI(o); err != nil {
 		return "", err
 	}
@@ -252,7 +256,7 @@ func (t *tool) export(words []string) (string, error) {
 	}
 	text, err := t.api.call("GET", t.definitionsPath(), "")
 	if err == nil {
-		err = writeFile(words[0], []byte(text))
+		err = writeFile(words[0], []byte(text), t.readersOfExport(words[0]))
 	}
 	return t.said(fmt.Sprintf("Exported definitions for %s to %q", *t.text["host"], words[0]), err)
 }
@@ -337,13 +341,21 @@ func savePayload(answer, file string) (string, error) {
 	delete(m, "payload")
 	rest, err := json.Marshal(messages)
 	if err == nil {
-		err = writeFile(file, payload)
+		err = writeFile(file, payload, nil)
 	}
 	return string(rest), err
 }
 
-func writeFile(path string, content []byte) error {
-	if err := os.WriteFile(path, content, 0o600); err != nil { // definitions have hashes of passwords in them
+// readersOfExport returns outfile.New.OwnerFrom for exported definitions, which a node on this host may be told to load.
+func (t *tool) readersOfExport(path string) []string {
+	if base, err := url.Parse(t.api.base); err == nil && (base.Hostname() == "localhost" || net.ParseIP(base.Hostname()).IsLoopback()) {
+		return []string{t.nodeFile, filepath.Dir(path)}
+	}
+	return []string{filepath.Dir(path)}
+}
+
+func writeFile(path string, content []byte, ownerFrom []string) error {
+	if err := outfile.Write(path, content, outfile.New{Mode: 0o600, OwnerFrom: ownerFrom}); err != nil { // definitions have password hashes
 		return fmt.Errorf("*** %w", err)
 	}
 	return nil

@@ -53,7 +53,7 @@ func TestOutput(t *testing.T) {
 		"get queue=q payload_file=" + filepath.Join(t.TempDir(), "payload"): "+------------------+-------------+\n",
 	} {
 		var out, errs strings.Builder
-		status := Run(append([]string{"-U", uri}, strings.Fields(line)...), strings.NewReader("stdin"), &out, &errs, "3.13.7")
+		status := Run(append([]string{"-U", uri}, strings.Fields(line)...), strings.NewReader("stdin"), &out, &errs, "3.13.7", "")
 		if got := strings.TrimSuffix(out.String(), "\n"); status != 0 || got != want && !(strings.HasPrefix(line, "get") && got != "") {
 			t.Errorf("%s: status %d %s\n%q, want\n%q", line, status, errs.String(), got, want)
 		}
@@ -81,7 +81,7 @@ func TestFailures(t *testing.T) {
 		"-U http://127.0.0.1:1 list queues": "*** Could not connect", "import /none": "no such file", "export": "export needs a file",
 	} {
 		var out, errs strings.Builder
-		if status := Run(append([]string{"-U", uri}, strings.Fields(line)...), strings.NewReader(""), &out, &errs, ""); status != 1 || !strings.Contains(errs.String(), want) {
+		if status := Run(append([]string{"-U", uri}, strings.Fields(line)...), strings.NewReader(""), &out, &errs, "", ""); status != 1 || !strings.Contains(errs.String(), want) {
 			t.Errorf("%s: status %d, %s, want %s", line, status, errs.String(), want)
 		}
 	}

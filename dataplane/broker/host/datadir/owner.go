@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+
+	"warren/dataplane/base/files/vfs"
 )
 
 // AsOwner runs a command that changes the data directory of a stopped node. If root runs it, the new files are given to the directory's
@@ -27,33 +29,10 @@ func AsOwner(path string, change func() error) error {
 		return fmt.Errorf("data directory %s belongs to user %d: run the command as that user, or as root", path, owner.Uid)
 	}
 	err = change()
-	if fault := chownRootFiles(path, int(owner.Uid), int(owner.Gid)); fault != nil {
+	if fault := vfs.ChownRootFiles(path, int(owner.Uid), int(owner.Gid)); fault != nil {
 		fault = fmt.Errorf("give the files back to their owner: %w; before you start the node, run: chown -R %d:%d %s",
 			fault, owner.Uid, owner.Gid, path)
 		return errors.Join(err, fault)
 	}
 	return err
-}
-
-// chownRootFiles gives root's files below path to a user. It follows no link out of the directory.
-func chownRootFiles(path string, uid, gid int) error {
-	root, err := os.OpenRoot(path)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	return fs.WalkDir(root.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		info, err := root.Lstat(name)
-		if err != nil {
-			return err
-		}
-		// A file with several hard links is skipped, because another of its names may lie outside the directory.
-		if stat := info.Sys().(*syscall.Stat_t); stat.Uid != 0 || !info.IsDir() && stat.Nlink > 1 {
-			return nil
-		}
-		return root.Lchown(name, uid, gid)
-	})
 }

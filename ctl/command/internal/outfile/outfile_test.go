@@ -1,0 +1,97 @@
+package outfile
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// otherUser is the owner of the files that the tests prepare. Only root can give a file away.
+func otherUser() int {
+	if os.Geteuid() == 0 {
+		return 65534
+	}
+	return os.Geteuid()
+}
+
+func expect(t *testing.T, path, content string, mode os.FileMode, owner int) {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	must(t, err)
+	about, err := os.Stat(path)
+	must(t, err)
+	if string(text) != content || about.Mode() != mode || int(status(about).Uid) != owner {
+		t.Errorf("%s has %q, mode %v and owner %d; want %q, %v and %d", path, text, about.Mode(), status(about).Uid, content, mode, owner)
+	}
+}
+
+func TestExistingFileKeepsItsOwnerModeAndNames(t *testing.T) {
+	for _, link := range []func(from, to string) error{os.Symlink, os.Link} {
+		file, other := filepath.Join(t.TempDir(), "file"), filepath.Join(t.TempDir(), "other")
+		must(t, errors.Join(os.WriteFile(file, []byte("old text"), 0o600), os.Chmod(file, 0o664), os.Chown(file, otherUser(), -1), link(file, other)))
+		for _, content := range []string{"a much longer text", "short", ""} {
+			must(t, Write(other, []byte(content), New{Mode: 0o600}))
+			expect(t, file, content, 0o664, otherUser())
+		}
+	}
+}
+
+func TestReplacementLeavesAReaderTheOldContent(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	must(t, os.WriteFile(path, []byte("old"), 0o600))
+	reader, err := os.Open(path)
+	must(t, err)
+	defer reader.Close()
+	must(t, Write(path, []byte("new"), New{}))
+	want := "old"
+	if size, _ := unix.Listxattr(path, nil); size > 0 { // SELinux labels every file, so all are written in place
+		want = "new"
+	}
+	if text, err := io.ReadAll(reader); string(text) != want {
+		t.Errorf("the reader gets %q, %v; want %q", text, err, want)
+	}
+}
+
+func TestNewFileGoesToItsReader(t *testing.T) {
+	defer syscall.Umask(syscall.Umask(0o077))
+	dir, cookie := t.TempDir(), filepath.Join(t.TempDir(), "cookie")
+	must(t, errors.Join(os.WriteFile(cookie, nil, 0o400), os.Chown(cookie, otherUser(), -1)))
+	must(t, Write(dir+"/list", []byte("text"), New{Mode: 0o644, OwnerFrom: []string{"absent", "/", cookie}}))
+	expect(t, dir+"/list", "text", 0o644, otherUser())
+	must(t, Write(dir+"/own", []byte("text"), New{Mode: 0o600}))
+	expect(t, dir+"/own", "text", 0o600, os.Geteuid())
+	must(t, Write(os.DevNull, []byte("text"), New{Mode: 0o600}))
+	expect(t, os.DevNull, "", os.ModeDevice|os.ModeCharDevice|0o666, 0)
+}
+
+// A limit on the size of files stands for a full disk.
+func TestFailedWriteDestroysNothing(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.WriteFile(dir+"/old", []byte("old"), 0o600))
+	var limit syscall.Rlimit
+	must(t, syscall.Getrlimit(syscall.RLIMIT_FSIZE, &limit))
+	must(t, syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: 1 << 20, Max: limit.Max}))
+	large := []byte(strings.Repeat("x", 2<<20))
+	ofOld, ofNew := Write(dir+"/old", large, New{Mode: 0o600}), Write(dir+"/new", large, New{Mode: 0o600})
+	must(t, syscall.Setrlimit(syscall.RLIMIT_FSIZE, &limit))
+	if !errors.Is(ofOld, syscall.EFBIG) || !errors.Is(ofNew, syscall.EFBIG) {
+		t.Errorf("the writes return %v and %v", ofOld, ofNew)
+	}
+	expect(t, dir+"/old", "old", 0o600, os.Geteuid())
+	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
+		t.Errorf("the directory has %v, %v", left, err)
+	}
+}

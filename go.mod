@@ -21,6 +21,7 @@ require (
 	github.com/hashicorp/go-msgpack/v2 v2.1.5
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
+	github.com/petermattis/goid v0.0.0-20261202000921-637b57f4e54c
 	github.com/pires/go-proxyproto v0.16.0
 	github.com/prometheus/client_model v0.6.3
 	github.com/prometheus/common v0.75.0

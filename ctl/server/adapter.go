@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/cluster/proposer"
 	"warren/dataplane/door"
+	"warren/metadata/detector"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -27,10 +28,21 @@ type adapter struct {
 // requireCaughtUp returns an error until the node has loaded the metadata and its definitions. Before that, it would wrongly answer that users,
 // virtual hosts and queues do not exist.
 func (a *adapter) requireCaughtUp() error {
+	if err := a.refuseWhileHung(); err != nil {
+		return err
+	}
 	if a.n.CaughtUp() && !a.n.HoldsClients() {
 		return nil
 	}
 	return admin.Errorf(admin.CodeUnavailable, "node %s is starting; try again when it is up, or ask another node", a.cfg.Node)
+}
+
+// refuseWhileHung returns an error while the node's state machine hangs, so that health checks fail with the cause instead of blocking.
+func (a *adapter) refuseWhileHung() error {
+	if !a.n.Hangs() {
+		return nil
+	}
+	return admin.Errorf(admin.CodeUnavailable, "node %s is paused, because %s; %s", a.cfg.Node, detector.Hangs, detector.HangRemedy)
 }
 
 // peer returns a client that sends admin requests to another node over the link between nodes.

@@ -53,10 +53,12 @@ func newApplication(cfg launch.Config, n *broker.Node, rec *recorder.Recorder) *
 		app.topology.handlers(), policyAdmin{a}.handlers(), app.access.handlers(), parameters.handlers(),
 		parameters.limitHandlers(), definitions.handlers(), backupAdmin{a}.handlers(), forecasts.handlers(),
 		messageAdmin{a, rec}.handlers(), mqttAdmin{a}.handlers(), standbyAdmin{a}.handlers())
-	a.self = admin.NewHandlers(nil, ofMetadata,
-		process{cfg, a.prober.Certificates}.handlers(), a.prober.Handlers(), rec.Handlers(), doctorAdmin{a}.handlers(),
+	// A handler of the broker could block for as long as the state machine hangs. The request to stop and those about the process cannot.
+	ofBroker := admin.WithGuard(a.refuseWhileHung, ofMetadata, a.prober.Handlers(), rec.Handlers(), doctorAdmin{a}.handlers(),
 		clusterAdmin{a, forecasts}.handlers(), runtimeAdmin{a, rec}.handlers(), clientAdmin{a}.handlers(),
-		bridges.handlers(), app.adoption.handlers(), (&startupWaitAdmin{adapter: a}).handlers()).Audited(a.audit)
+		bridges.handlers(), app.adoption.handlers(), (&startupWaitAdmin{adapter: a}).handlers())
+	stop := admin.HandleAction(admin.Stop, func(context.Context, admin.None) error { n.Stop(); return nil })
+	a.self = admin.NewHandlers(nil, ofBroker, process{cfg, a.prober.Certificates}.handlers(), []admin.Handler{stop}).Audited(a.audit)
 	return app
 }
 

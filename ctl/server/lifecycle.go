@@ -42,7 +42,6 @@ func (a clusterAdmin) handlers() []admin.Handler {
 		admin.HandleAction(admin.ForgetNode, a.forgetNode),
 		admin.HandleQuery(admin.OnlyCopies, a.onlyCopies),
 		admin.HandleAction(admin.EnableFeature, a.enableFeature),
-		admin.HandleAction(admin.Stop, func(context.Context, admin.None) error { a.n.Stop(); return nil }),
 		admin.HandleAction(admin.StopApp, func(context.Context, admin.None) error { a.n.StopApp(); return nil }),
 		admin.HandleAction(admin.StartApp, func(context.Context, admin.None) error { return nil }),
 		admin.HandleAction(admin.Reset, func(context.Context, admin.ResetQuery) error { return runs }),

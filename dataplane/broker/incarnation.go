@@ -61,7 +61,7 @@ type incarnation struct {
 	jobs      *bridge.Runner
 	assigning sync.Mutex // held by assignJobs
 
-	loadedIndex atomic.Uint64 // Changes up to this log index are already part of the state that loadMetadata has read.
+	loadedIndex atomic.Uint64 // the log index of the state that loadMetadata has read
 	// listenersResumed says that an operator has resumed the listeners during the current maintenance.
 	listenersResumed atomic.Bool
 	// voteless says that the node has no vote in Raft yet. It may serve clients, but does not report itself ready, because an operator who
@@ -318,15 +318,18 @@ func (inc *incarnation) askWhyLeaderless(ctx context.Context, complain bool) err
 // state.
 func (inc *incarnation) loadMetadata() (unknown []backingqueue.ID) {
 	n := inc.node
-	n.applyMu.Lock()
-	defer n.applyMu.Unlock()
-	n.caughtUp.Store(true)
-	n.metadataFollower = inc
-	n.current.Store(inc)
-	n.meta.View(func(s *state.State) { unknown = inc.applyInitialState(s) })
-	for _, p := range n.links.Connected() {
-		inc.linkUp(protocol.NodeID{Name: p.ID.Node, Incarnation: p.ID.Incarnation})
-	}
+	// The parts read the metadata themselves while they take the state, so the read lock must not be held here.
+	n.meta.ViewBetweenCommands(func(s *state.State) {
+		n.applyMu.Lock()
+		defer n.applyMu.Unlock()
+		n.caughtUp.Store(true)
+		n.metadataFollower = inc
+		n.current.Store(inc)
+		unknown = inc.applyInitialState(s)
+		for _, p := range n.links.Connected() {
+			inc.linkUp(protocol.NodeID{Name: p.ID.Node, Incarnation: p.ID.Incarnation})
+		}
+	})
 	return unknown
 }
 
@@ -361,16 +364,14 @@ func (inc *incarnation) applyInitialState(s *state.State) (unknown []backingqueu
 }
 
 // apply handles the changes of one command. It is called in log order, under Node.applyMu.
-func (inc *incarnation) apply(index uint64, changes []state.Change) {
-	if index > inc.loadedIndex.Load() {
-		changes = inc.queues.PrioritiseBusyQueues(changes)
-		// deferred, so that logging does not delay a failover
-		defer events.LogChanges(inc.queueLog, inc.self.Name, inc.node.meta.IsLeader, changes)
-		defer events.LogPromotions(inc.queueLog, inc.self.Name, inc.whyHandedOver, changes)
-		defer events.LogNodes(inc.log, inc.self.Name, changes)
-		if i := slices.IndexFunc(changes, movesWholeVhost); i >= 0 {
-			defer inc.routes.Suspend(changes[i].Vhost)()
-		}
+func (inc *incarnation) apply(changes []state.Change) {
+	changes = inc.queues.PrioritiseBusyQueues(changes)
+	// deferred, so that logging does not delay a failover
+	defer events.LogChanges(inc.queueLog, inc.self.Name, inc.node.meta.IsLeader, changes)
+	defer events.LogPromotions(inc.queueLog, inc.self.Name, inc.whyHandedOver, changes)
+	defer events.LogNodes(inc.log, inc.self.Name, changes)
+	if i := slices.IndexFunc(changes, movesWholeVhost); i >= 0 {
+		defer inc.routes.Suspend(changes[i].Vhost)()
 	}
 	for _, c := range changes {
 		if c.Kind == state.Reset {
@@ -378,9 +379,6 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 			// with the others on the last messages of the senders that only those views had. So a new incarnation joins anew.
 			inc.cancel(errSnapshotInstalled)
 			return
-		}
-		if index <= inc.loadedIndex.Load() {
-			continue
 		}
 		inc.routes.Apply(c)
 		inc.node.Events.Apply(c)

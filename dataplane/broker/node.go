@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/base/info/vitals"
+	"warren/dataplane/base/watchdog"
 	"warren/dataplane/broker/auth/accounts"
 	"warren/dataplane/broker/bridge/shovel"
 	"warren/dataplane/broker/clients"
@@ -193,8 +194,8 @@ func (n *Node) Run(ctx context.Context) error {
 		case <-detecting.Done():
 		}
 	})
-	// AwaitStop and AwaitClosing run their functions, but give up waiting if the disk hangs.
-	return n.storage.AwaitStop(ctx, func() error {
+	// Await and AwaitClosing run their functions, but give up waiting if the disk or the state machine hangs.
+	return watchdog.Await(ctx, n.whyStuck, func() error {
 		err := n.runIncarnations(ctx, &background)
 		stopDetecting()
 		return errors.Join(err, n.storage.AwaitClosing(n.meta.Stalled, func() error {
@@ -344,7 +345,7 @@ func (n *Node) onMetadataApplied(index uint64, at time.Time, changes []state.Cha
 	n.detector.Apply(changes)
 	n.detector.Applied(index)
 	if n.metadataFollower != nil {
-		n.metadataFollower.apply(index, changes)
+		n.metadataFollower.apply(changes)
 	}
 }
 
@@ -386,6 +387,9 @@ func (n *Node) Pause(paused bool, why string) {
 
 // PauseReason returns why this node serves no clients at present, or "" if it is not paused.
 func (n *Node) PauseReason() string {
+	if n.Hangs() { // the detector may be blocked too
+		return detector.Hangs
+	}
 	if why := n.members.ClaimConflict(); why != "" {
 		return why
 	}

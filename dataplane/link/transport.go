@@ -16,6 +16,7 @@ import (
 
 	"warren/dataplane/base/network/connlimit"
 	"warren/metadata/base/retry"
+	"warren/metadata/base/rwlock"
 )
 
 // maxHandshakes limits the accepted connections that have not finished their handshake.
@@ -47,7 +48,7 @@ type Transport struct {
 
 	encryption atomic.Uint32 // an Encryption
 
-	mu       sync.RWMutex
+	mu       rwlock.Mutex
 	closed   bool
 	started  bool
 	handlers map[Proto]func(net.Conn)

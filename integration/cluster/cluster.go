@@ -24,6 +24,7 @@ import (
 
 	"warren/ctl/admin/locate"
 	"warren/ctl/command/localcluster/porttest"
+	"warren/metadata/base/rwlock"
 )
 
 const (
@@ -233,7 +234,9 @@ func (c *Cluster) command(ctx context.Context, args ...string) *exec.Cmd {
 }
 
 // env gives the cluster a registry of nodes of its own, so that clusters with the same node names do not meet.
-func (c *Cluster) env() []string { return append(os.Environ(), registryEnv+c.Dir) }
+func (c *Cluster) env() []string {
+	return append(os.Environ(), registryEnv+c.Dir, rwlock.CheckVariable+"=1")
+}
 
 const registryEnv = "XDG_RUNTIME_DIR="
 

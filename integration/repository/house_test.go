@@ -103,6 +103,18 @@ func TestClaimsAreNotBelieved(t *testing.T) {
 	})
 }
 
+// Only package rwlock notices a nested read.
+func TestReadWriteLocksAreChecked(t *testing.T) {
+	plain := regexp.MustCompile(`(?m)^[^/\n]*\bsync\.RWMutex\b`)
+	product := regexp.MustCompile(`^\.\./\.\./(ctl|dataplane|metadata)/`)
+	goFiles(t, func(path string, src []byte) {
+		checked := product.MatchString(path) && !strings.HasSuffix(path, "_test.go") && filepath.Base(path) != "rwlock.go"
+		if checked && plain.Match(src) {
+			t.Errorf("%s has a sync.RWMutex; use rwlock.Mutex", path)
+		}
+	})
+}
+
 // Operators search logs by their keys: one name for each thing.
 func TestLogKeys(t *testing.T) {
 	others := regexp.MustCompile(`\.(?:Info|Warn|Error|Debug)\("[^\n]*"(err|why)", `)

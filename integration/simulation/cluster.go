@@ -30,6 +30,7 @@ import (
 	"warren/dataplane/broker/queues/flowlimits"
 	"warren/dataplane/link"
 	"warren/integration/simulation/trace"
+	"warren/metadata/state"
 )
 
 const (
@@ -93,6 +94,8 @@ type Node struct {
 	run  *run // nil: the process was stopped or killed
 	// latest is the process that was started last, even if it has ended. Any goroutine may read it.
 	latest atomic.Pointer[run]
+	// stateMachineGate, if it is set, holds up each change of the node's metadata until the channel is closed.
+	stateMachineGate atomic.Pointer[chan struct{}]
 
 	features []string // the feature flags of the version that is installed; nil: all
 	cookie   string   // if it is not that of the cluster
@@ -209,7 +212,7 @@ func (n *Node) Start() {
 	level := new(slog.LevelVar)
 	cfg := launch.Config{
 		Node: n.Name(), DataDir: dataDir, Config: n.conf, Cookie: []byte(cmp.Or(n.cookie, cookie)), Version: "simulation",
-		Machine: r.p, Features: n.features, Observe: n.c.witness.observe, JournalFileSize: n.c.o.JournalFileSize, Flow: n.c.o.Flow,
+		Machine: r.p, Features: n.features, Observe: n.observe, JournalFileSize: n.c.o.JournalFileSize, Flow: n.c.o.Flow,
 		Log: slog.New(slog.NewTextHandler(tail, &slog.HandlerOptions{Level: level})), LogLevel: level, LogTail: tail,
 	}
 	n.c.all.Go(func() {
@@ -220,6 +223,14 @@ func (n *Node) Start() {
 		}
 		r.p.kill(true) // its connections end with it
 	})
+}
+
+// observe receives the changes of the node's metadata, on the goroutine of its state machine.
+func (n *Node) observe(index uint64, changes []state.Change) {
+	n.c.witness.observe(index, changes)
+	if gate := n.stateMachineGate.Load(); gate != nil {
+		<-*gate
+	}
 }
 
 // stopping is how long a node may take to stop, whatever is broken.

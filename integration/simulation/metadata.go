@@ -9,11 +9,11 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/hashicorp/raft"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/metadata/base/rwlock"
 	"warren/metadata/raftstore"
 )
 
@@ -43,7 +43,7 @@ type metadataDisk struct {
 	p    *process
 	disk *metadata // guarded by Disk.mu
 
-	mu  sync.RWMutex
+	mu  rwlock.Mutex
 	own *metadata
 
 	applied uint64 // Raft applies one entry at a time

@@ -32,7 +32,7 @@ func buildPlanted(t *testing.T, root string, plants []overlay.Plant) (binary str
 	return binary
 }
 
-var verdict = regexp.MustCompile(`(?m)^(\s*--- FAIL: \S+.*\n)+(.*: hash \w+\n)?.*|^panic: .*`)
+var verdict = regexp.MustCompile(`(?m)^(\s*--- FAIL: \S+.*\n)+(.*: hash \w+\n)?.*|^panic: .*|^fatal error: rwlock: .*`)
 
 // TestPlanted: the histories notice each planted fault. HISTORIES= is how many random ones may be needed, FIND= selects faults by a pattern.
 // It means something only if the same histories pass without a fault, which make soak plays first.

@@ -6,4 +6,5 @@
 //   - clock: the two kinds of time in a cluster, and the translation between them.
 //   - pcre: regular expressions with the meaning that they have in RabbitMQ.
 //   - retry: sleeps that a context can end, backoff, and retries.
+//   - rwlock: the read-write lock, which ends a test in which a goroutine nests its reads.
 package base

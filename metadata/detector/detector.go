@@ -10,6 +10,7 @@ import (
 
 	"warren/metadata/base/clock"
 	"warren/metadata/base/retry"
+	"warren/metadata/base/rwlock"
 	"warren/metadata/state"
 )
 
@@ -36,6 +37,8 @@ type Raft interface {
 	Leader() (node string, term uint64)
 	IsLeader() bool
 	Applied() uint64
+	// Hangs reports whether this node's state machine stands still while a majority has applied later commands.
+	Hangs() bool
 	// Voters are the names of the voters.
 	Voters() []string
 	// NodesDown proposes the command and waits for its outcome.
@@ -99,7 +102,7 @@ type Detector struct {
 	work      chan func(context.Context) // tasks for Run to start in goroutines
 	taskGroup sync.WaitGroup
 
-	mu   sync.RWMutex
+	mu   rwlock.Mutex
 	core *core      // the peers, the leases, and the evidence for verdicts
 	time sharedTime // this node's reading of the cluster's shared time
 	real realTime   // converts the shared time to Unix time
@@ -228,10 +231,10 @@ func (d *Detector) sendHeartbeats() {
 	}
 }
 
-// send sends a node one heartbeat, unless this node is mute (silent on purpose, so that it is declared down) or its disk has failed. With
-// ask, the receiver answers at once.
+// send sends a node one heartbeat, unless this node is mute (silent on purpose, so that it is declared down) or its disk has failed, or its
+// state machine hangs. The hang may block the ticks too, so send asks for itself. With ask, the receiver answers at once.
 func (d *Detector) send(node string, ask bool) {
-	if d.heartbeatsMuted.Load() || d.cfg.Disk.Failure() != "" {
+	if d.heartbeatsMuted.Load() || d.cfg.Disk.Failure() != "" || d.cfg.Raft.Hangs() {
 		return
 	}
 	leader, term := d.cfg.Raft.Leader()

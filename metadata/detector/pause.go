@@ -6,6 +6,12 @@ import "cmp"
 const MajorityRemedy = "start the other nodes, or repair the network to them; only if their disks are lost for good, " +
 	"see 'warren recover --help'"
 
+// Hangs is the reason that a node gives for pausing when its state machine hangs, and HangRemedy is the advice to its operator.
+const (
+	Hangs      = "it has stopped applying changes of the metadata"
+	HangRemedy = "restart the node, and report the goroutines in its log as a fault of Warren"
+)
+
 // setPaused records why this node is paused (serves no clients); an empty reason ends the pause. cure is the advice to the operator. When a
 // pause begins or ends, setPaused logs that and calls Events.Pause.
 func (d *Detector) setPaused(why, cure string) {

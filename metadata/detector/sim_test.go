@@ -268,6 +268,8 @@ func (n *simNode) NodesDown(_ context.Context, down []state.DownNode) error {
 
 func (n *simNode) FormerLeader() string { return "" }
 
+func (n *simNode) Hangs() bool { return false }
+
 func (n *simNode) ElectNow(string) bool {
 	n.w.with(func() { n.elected++ })
 	return true

@@ -59,7 +59,7 @@ func (d *Detector) tick() {
 
 // group reads what this node's Raft knows now.
 func (d *Detector) group() group {
-	g := group{voters: d.cfg.Raft.Voters(), leads: d.cfg.Raft.IsLeader(), stored: math.MaxUint64}
+	g := group{voters: d.cfg.Raft.Voters(), leads: d.cfg.Raft.IsLeader(), stored: math.MaxUint64, hangs: d.cfg.Raft.Hangs()}
 	g.leader, g.term = d.cfg.Raft.Leader()
 	g.former = d.cfg.Raft.FormerLeader()
 	if d.cfg.Stored != nil {

@@ -68,6 +68,7 @@ type group struct {
 	term   uint64
 	leads  bool
 	stored uint64 // the last entry of its log
+	hangs  bool   // see Raft.Hangs
 }
 
 func (g group) majority() int { return len(g.voters)/2 + 1 }
@@ -116,6 +117,8 @@ func (c *core) decide(now time.Duration, g group) (d decision) {
 		d.pause, d.cure, d.mute = c.disk.failure, diskCure, true
 	case c.disk.stalledAloneFor > c.stallLimit(): // this disk stalls while those of a majority work
 		d.pause, d.cure, d.mute = DiskStalls, diskCure, true
+	case g.hangs:
+		d.pause, d.cure, d.mute = Hangs, HangRemedy, true
 	case starved != "":
 		d.pause, d.cure, d.mute = starved, starvedCure, true
 	default:

@@ -58,6 +58,8 @@
 // watermark, moves its metadata aside and gets them anew from the other nodes. The leader also compares the nodes' marks, but only among nodes of its
 // own version, because another version may encode the same state differently. docs/reference/rules/failures.md says what operators see.
 //
+// A node whose disk or state machine hangs while a majority works gives up the leadership (stall.go, hang.go).
+//
 // bbolt reads its file through a memory mapping. If a page was evicted and the disk stalls, the reading goroutine waits in a page fault. Go cannot
 // interrupt a goroutine there, so the next garbage collection would stop the whole node. Before each call to bbolt, the node therefore reads the
 // pages that the call will touch with system calls (prefetch.go).

@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"cmp"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -10,7 +11,8 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// When the leader is known to be dead, the voters stand for election in turn, without waiting for Raft's timeout.
+// When the leader is known to be dead, the voters stand for election in turn, without waiting for Raft's timeout. A node that is the
+// only voter does not wait for that timeout either.
 
 // knownLeader is a leader that this node has learnt of. A leader that is elected again is a new knownLeader.
 type knownLeader struct {
@@ -87,6 +89,19 @@ func (s *Store) forceElectionAfter(dead string, pause time.Duration) {
 	}
 	if leader, _ := s.Leader(); leader == dead || leader == "" {
 		s.forceElection(dead, "metadata leader is dead and has no successor yet; starting an election")
+	}
+}
+
+// leadIfOnlyVoter starts an election at once if this node is the only voter. Raft would first wait for the heartbeats of a leader, although
+// no other node can lead. A node that is held (Config.Hold) may have outdated metadata, and starts no election early.
+func (s *Store) leadIfOnlyVoter() {
+	alone := slices.Equal(s.Voters(), []string{s.cfg.Self})
+	if !alone || s.trans.gate.isHeld() || s.raft.State() != raft.Follower {
+		return
+	}
+	// A second request would depose this node if it arrived after the election.
+	if !s.electedAlone.Swap(true) {
+		s.trans.timeoutNow(s.header())
 	}
 }
 

@@ -354,5 +354,6 @@ func (s *Store) bootstrap(peers []Peer, id string) (done bool, _ delay) {
 	}
 	s.log.Info("forming a cluster", "cluster", id, "peers", len(peers))
 	s.trans.gate.set(true, !votes) // open; a non-voter refuses votes until it has a configuration
+	s.leadIfOnlyVoter()
 	return true, delay{}
 }

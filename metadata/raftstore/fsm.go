@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"warren/metadata/base/rwlock"
 	"warren/metadata/state"
 )
 
@@ -21,7 +22,7 @@ type Subscriber func(index uint64, at time.Time, changes []state.Change)
 // fsm is Raft's state machine. It holds the state, the lock that guards it, and the subscribers to its changes.
 //
 // Lock order: notify, then mu. notify is held during an apply and its callbacks, so that a subscriber sees every change once and in order.
-// mu alone guards the state, so that callbacks may read it.
+// mu alone guards the state, so that callbacks may read it. Only the holder of notify changes the state, so the holder may read without mu.
 type fsm struct {
 	// mark is given an image of the state before a command that crosses a multiple of markEvery, so that the nodes can compare hashes of
 	// their states at the same index (compare.go). It must not block.
@@ -31,8 +32,10 @@ type fsm struct {
 
 	notify sync.Mutex
 	subs   []Subscriber
+	// waiting is the wait that the holder of notify is in, or nil (hang.go).
+	waiting atomic.Pointer[wait]
 
-	mu sync.RWMutex
+	mu rwlock.Mutex
 	st *state.State
 	// made maps the hash of a route (a queue, exchange or binding) to the index of the entry that created it. A route that is not in made
 	// came with the snapshot whose index is restored.
@@ -56,7 +59,7 @@ func (f *fsm) execute(l *raft.Log) (r state.Result, changes []state.Change) {
 		f.mark(at, f.st.Image())
 	}
 	if !f.st.IsSlowToApply(l.Data) {
-		f.mu.Lock()
+		f.lockState()
 		defer f.mu.Unlock()
 		r, changes = f.st.Apply(l.Index, l.Data)
 		f.noteIndexes(l.Index, changes)
@@ -64,11 +67,23 @@ func (f *fsm) execute(l *raft.Log) (r state.Result, changes []state.Change) {
 	}
 	next := f.st.Clone()
 	r, changes = next.Apply(l.Index, l.Data)
-	f.mu.Lock()
+	f.lockState()
 	defer f.mu.Unlock()
 	f.st = next
 	f.noteIndexes(l.Index, changes)
 	return r, changes
+}
+
+// lockState waits for the readers of the state, and takes mu. notify is held.
+func (f *fsm) lockState() { f.await(0, f.mu.Lock) }
+
+// publish tells all subscribers of changes that concern the given number of objects. notify is held.
+func (f *fsm) publish(index uint64, at time.Time, changes []state.Change, objects int) {
+	f.await(objects, func() {
+		for _, fn := range f.subs {
+			fn(index, at, changes)
+		}
+	})
 }
 
 // noteIndexes records that the entry at index has created or removed routes, or may have revoked permissions, for CreationIndex and RightsChanged.
@@ -105,9 +120,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	r, changes := f.execute(l)
 	f.changed.Add(int64(len(changes)))
 	if len(changes) > 0 {
-		for _, fn := range f.subs {
-			fn(l.Index, entryTime(l), changes)
-		}
+		f.publish(l.Index, entryTime(l), changes, len(changes))
 	}
 	f.progress.advance(l.Index)
 	return r
@@ -139,14 +152,12 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	}
 	f.notify.Lock()
 	defer f.notify.Unlock()
-	f.mu.Lock()
+	f.lockState()
 	f.st = st
 	f.made, f.restored = map[uint64]uint64{}, st.Index()
 	f.lastRevocationIndex.Store(st.Index())
 	f.mu.Unlock()
-	for _, fn := range f.subs {
-		fn(st.Index(), time.Time{}, []state.Change{{Kind: state.Reset}})
-	}
+	f.publish(st.Index(), time.Time{}, []state.Change{{Kind: state.Reset}}, st.RouteCount())
 	f.progress.advance(st.Index())
 	return nil
 }
@@ -155,6 +166,13 @@ func (f *fsm) view(fn func(*state.State)) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	fn(f.st)
+}
+
+// viewBetweenCommands implements Store.ViewBetweenCommands.
+func (f *fsm) viewBetweenCommands(fn func(*state.State)) {
+	f.notify.Lock()
+	defer f.notify.Unlock()
+	f.await(f.st.RouteCount(), func() { fn(f.st) })
 }
 
 // subscribe adds a subscriber and calls it with a Reset, before any further command is applied.

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"warren/metadata/base/rwlock"
 )
 
 // A disk may hang instead of failing: a write does not return, for seconds or for ever. Raft's main loop then blocks, but a leader's
@@ -19,12 +21,12 @@ import (
 // stallTimeout is how long a write may take before the node gives up leading.
 const stallTimeout = 2 * time.Second
 
-// errStalled: this node's disk hangs.
-var errStalled = errors.New("this node's disk does not respond")
+// errStalled is the error of Raft's requests while this node must not lead.
+var errStalled = errors.New("this node's disk or state machine does not respond")
 
 // writes tracks the disk writes that are under way, so that a disk that hangs is noticed.
 type writes struct {
-	hang sync.RWMutex // a test locks it to simulate a hanging disk
+	hang rwlock.Mutex // a test locks it to simulate a hanging disk
 
 	mu    sync.Mutex
 	next  int
@@ -71,21 +73,24 @@ func (s *Store) Stalled() time.Duration {
 	return d
 }
 
-// diskHangs reports whether this node's disk has stalled for longer than stallTimeout while the other nodes could have gone on. Such a node does not
-// count as leader, and sends none of Raft's requests.
+// diskHangs reports whether this node's disk has stalled for longer than stallTimeout while the other nodes could have gone on.
 func (s *Store) diskHangs() bool {
 	return s.Stalled() > stallTimeout && (s.cfg.StalledAlone == nil || s.cfg.StalledAlone() > stallTimeout)
 }
 
-// silenceableConn is a connection to another node that carries nothing while this node's disk hangs.
+// mustNotLead reports whether this node's disk or its state machine hangs. Such a node does not count as leader, and sends none of Raft's
+// requests.
+func (s *Store) mustNotLead() bool { return s.Hangs() || s.diskHangs() }
+
+// silenceableConn is a connection to another node that carries nothing while silent reports true.
 type silenceableConn struct {
 	net.Conn
-	diskHangs func() bool
+	silent func() bool
 }
 
 // Write implements net.Conn.
 func (c silenceableConn) Write(b []byte) (int, error) {
-	if c.diskHangs() {
+	if c.silent() {
 		return 0, errStalled
 	}
 	n, err := c.Conn.Write(b)

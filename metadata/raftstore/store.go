@@ -83,6 +83,10 @@ type Config struct {
 	// StalledAlone returns the part of a stall during which the other nodes could have gone on. Only that part counts against this node.
 	// Default: the whole stall.
 	StalledAlone func() time.Duration
+	// PeerApplied returns the newest command that another node says it has applied. Without it, the state machine never counts as hanging.
+	PeerApplied func(node string) uint64
+	// OnHang is called when Hangs has changed. It must not block. May be nil.
+	OnHang func()
 	// Damaged is called, at most once, if the files are found to be damaged while they are in use. The Store goes on with the state in
 	// memory, but has to be closed soon, and the next Open fails with a *DamageError. Damaged must not block. May be nil.
 	Damaged func(error)
@@ -132,6 +136,7 @@ type Store struct {
 	logs        *raft.LogCache
 	cluster     clusterID
 	damage      atomic.Bool // noteDamage was called
+	hang        hangWatch
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -148,7 +153,8 @@ type Store struct {
 	verifications    verifications        // the leader's checks that the voters are still in its term
 	lastLeaderAnswer atomic.Pointer[lastLeaderAnswer]
 
-	lastLeader atomic.Pointer[knownLeader]
+	lastLeader   atomic.Pointer[knownLeader]
+	electedAlone atomic.Bool // leadIfOnlyVoter has started an election
 
 	leading   leaderReadiness
 	transfers sync.Map     // by member: the last term in which Raft was asked to hand it the leadership
@@ -210,7 +216,7 @@ func (s *Store) start(hlog hclog.Logger) error {
 	}
 	empty := !has
 	s.trans = newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Logger: hlog, ServerAddressProvider: s,
-		Stream: layer{s.cfg.Stream, addr(s.cfg.Addr), s.diskHangs, s.muted.Load, s.cfg.IsTooOld}, MaxPool: maxPooled, Timeout: raftTimeout}), s.configured)
+		Stream: layer{s.cfg.Stream, addr(s.cfg.Addr), s.mustNotLead, s.muted.Load, s.cfg.IsTooOld}, MaxPool: maxPooled, Timeout: raftTimeout}), s.configured)
 	s.trans.refusesSender, s.trans.cluster = s.refusesSender, s.cluster.get
 	s.trans.distant.lease, s.trans.distant.roundTrip = s.cfg.LeaderLease, s.cfg.RoundTrip
 	// The gate lets Raft's messages pass if the node has data or waits to be added. An empty node refuses requests for votes until it has a
@@ -230,9 +236,11 @@ func (s *Store) start(hlog hclog.Logger) error {
 	s.wg.Go(s.renewPromises)
 	s.wg.Go(s.adaptTimeouts)
 	s.wg.Go(s.compactLoop)
+	s.wg.Go(s.watchStateMachine)
 	if empty && !s.cfg.Join {
 		s.wg.Go(s.joinOrFormCluster)
 	}
+	s.leadIfOnlyVoter()
 	return nil
 }
 
@@ -269,6 +277,9 @@ func (c Config) withDefaults() Config {
 	if c.Interval == nil {
 		c.Interval = func(state.NodeIncarnation) time.Duration { return 0 }
 	}
+	if c.PeerApplied == nil {
+		c.PeerApplied = func(string) uint64 { return 0 }
+	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -276,7 +287,10 @@ func (c Config) withDefaults() Config {
 }
 
 // Release lets a node that Config.Hold has held take part in Raft. Repeating it is harmless.
-func (s *Store) Release() { s.trans.gate.hold(false) }
+func (s *Store) Release() {
+	s.trans.gate.hold(false)
+	s.leadIfOnlyVoter()
+}
 
 // Close stops this node's Raft and waits for everything that the Store has started. The node stays a member of the group. Callers of Propose get
 // ErrClosed.
@@ -293,9 +307,14 @@ func (s *Store) Close() error {
 	return errors.Join(err, terr, s.disk.Close())
 }
 
-// View calls fn with the state under a read lock. fn must be quick and must not call Propose, Subscribe or View. The records that the state
-// returns may be kept.
+// View calls fn with the state under a read lock. fn must be quick, must not call Propose, Subscribe or View, and must take no lock under
+// which another goroutine calls View. The records that the state returns may be kept.
 func (s *Store) View(fn func(*state.State)) { s.fsm.view(fn) }
+
+// ViewBetweenCommands calls fn with the state at a moment when the subscribers have been told of all changes, and applies no command until
+// fn returns. It holds no read lock, so fn may take long, and may call View or take locks under which other goroutines call View. fn must
+// not call Propose or Subscribe, and a subscriber must not call ViewBetweenCommands.
+func (s *Store) ViewBetweenCommands(fn func(*state.State)) { s.fsm.viewBetweenCommands(fn) }
 
 // Subscribe calls fn at once with a Reset, and from then on with every change, in order, before Propose returns for it on
 // this node. fn runs on the goroutine that applies the log: it must not block and must not call Propose; it may call View.
@@ -325,14 +344,14 @@ func (s *Store) WaitApplied(ctx context.Context, index uint64) error {
 // Leader is the node that leads the group as far as this node knows, "" if there is none, and the present term.
 func (s *Store) Leader() (node string, term uint64) {
 	_, id := s.raft.LeaderWithID()
-	if string(id) == s.cfg.Self && s.diskHangs() {
+	if string(id) == s.cfg.Self && s.mustNotLead() {
 		return "", s.raft.CurrentTerm() // the other nodes are about to elect a new leader
 	}
 	return string(id), s.raft.CurrentTerm()
 }
 
 // IsLeader says whether this node leads.
-func (s *Store) IsLeader() bool { return s.raft.State() == raft.Leader && !s.diskHangs() }
+func (s *Store) IsLeader() bool { return s.raft.State() == raft.Leader && !s.mustNotLead() }
 
 // Member is a server of the group's configuration.
 type Member struct {

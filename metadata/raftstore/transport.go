@@ -23,10 +23,10 @@ type Stream interface {
 // layer makes a Stream a raft.StreamLayer that is known by the configured address.
 type layer struct {
 	Stream
-	addr      addr
-	diskHangs func() bool            // whether this node's disk hangs
-	muted     func() bool            // whether all sending must stop; see Store.muted
-	barred    func(node string) bool // whether that node's release is too old; see Config.IsTooOld
+	addr   addr
+	hangs  func() bool            // whether this node must send no requests; see Store.mustNotLead
+	muted  func() bool            // whether all sending must stop; see Store.muted
+	barred func(node string) bool // whether that node's release is too old; see Config.IsTooOld
 }
 
 // Accept implements net.Listener.
@@ -47,7 +47,7 @@ func (l layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	if err != nil {
 		return nil, err
 	}
-	return barrableConn{silenceableConn{conn, func() bool { return l.diskHangs() || l.muted() }}, func() bool { return l.barred(node) }}, nil
+	return barrableConn{silenceableConn{conn, func() bool { return l.hangs() || l.muted() }}, func() bool { return l.barred(node) }}, nil
 }
 
 var errBarred = errors.New("that node's release is too old")

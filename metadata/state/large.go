@@ -165,6 +165,9 @@ func (s *State) Clone() *State {
 // QueueCount is how many queues the cluster has.
 func (s *State) QueueCount() int { return s.queues.size }
 
+// RouteCount is how many queues, exchanges and bindings the cluster has.
+func (s *State) RouteCount() int { return s.queues.size + s.exchanges.size + s.bindings.size }
+
 // expectChanges preallocates room for changes to the given number of queues, so that a failover is not delayed by growing the lists.
 func (s *State) expectChanges(queues int) {
 	if s.changeIndexByQueue == nil {

@@ -1,12 +1,16 @@
 // Package tasks runs goroutines that have an owner who waits for them.
 package tasks
 
-import "sync"
+import (
+	"sync"
+
+	"warren/metadata/base/rwlock"
+)
 
 // Group is a set of goroutines. The zero value is ready for use. All methods may be called from any goroutine.
 type Group struct {
 	wg    sync.WaitGroup
-	mu    sync.RWMutex
+	mu    rwlock.Mutex
 	ended bool
 }
 

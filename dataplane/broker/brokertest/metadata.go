@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"warren/metadata/base/rwlock"
 	"warren/metadata/state"
 )
 
@@ -20,7 +21,7 @@ type Metadata struct {
 	followers []func(index uint64, changes []state.Change)
 	refuse    func(state.Command) error
 
-	mu    sync.RWMutex
+	mu    rwlock.Mutex
 	state *state.State
 	index uint64
 }

@@ -11,6 +11,7 @@ import (
 
 	"warren/dataplane/gm"
 	"warren/dataplane/link"
+	"warren/metadata/base/rwlock"
 )
 
 // This file has the Host, which connects the node's links to its groups. A group is the ring of one queue, and a Member is this node's part
@@ -94,7 +95,7 @@ type Host struct {
 	warm      atomic.Int64  // actors that keep large output buffers
 	closing   atomic.Bool
 
-	mu      sync.RWMutex
+	mu      rwlock.Mutex
 	members map[uint64]*Member
 	// left holds the groups that had a member here. leftUnknown means that there were too many to remember, so any group may have had one.
 	left        map[uint64]struct{}

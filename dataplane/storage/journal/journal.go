@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
+	"warren/metadata/base/rwlock"
 )
 
 // Default sizes and limits of the journal.
@@ -184,7 +185,7 @@ type Journal struct {
 	retry         chan struct{} // a signal that the disk may have room again
 
 	files struct {
-		sync.RWMutex
+		rwlock.Mutex
 		m     map[uint32]*File
 		order []*File // ascending ID
 	}

@@ -8,13 +8,13 @@ import (
 	"log/slog"
 	"path"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/base/memory"
 	"warren/dataplane/storage/record"
+	"warren/metadata/base/rwlock"
 )
 
 // IDBits are set in the ID of every pack, which distinguishes it from the IDs of journal files and segments.
@@ -72,7 +72,7 @@ type Set struct {
 	o                 Options
 	indexesPriorities atomic.Bool // see IndexPriorities
 
-	mu    sync.RWMutex
+	mu    rwlock.Mutex
 	files map[uint32]*file
 	next  uint32
 }

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"sync"
 
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
+	"warren/metadata/base/rwlock"
 )
 
 // IDBit is set in the ID of a segment file, and VolatileBit in that of a volatile one. They distinguish these files from each other and from
@@ -68,7 +68,7 @@ func (f *file) noteEntry(seq uint64) {
 type Set struct {
 	o Options
 
-	mu     sync.RWMutex
+	mu     rwlock.Mutex
 	files  []*file // ascending ID
 	next   uint32  // number of the next file, without IDBit
 	closed bool

@@ -180,10 +180,10 @@ func TestUndo(t *testing.T) {
 			t.Fatalf("the disk is full: %v", err)
 		}
 		fsys.Fault(func(op memfs.Op) error {
-			if !s.mu.TryRLock() {
-				return fmt.Errorf("readers wait during %+v", op)
+			if !s.mu.TryLock() {
+				return fmt.Errorf("the lock is held during %+v", op)
 			}
-			s.mu.RUnlock()
+			s.mu.Unlock()
 			return nil
 		})
 		if err := s.Undo(); err != nil {

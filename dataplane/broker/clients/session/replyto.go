@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/base/rwlock"
 )
 
 // Direct reply-to (RabbitMQ's extension): a client consumes from amq.rabbitmq.reply-to and publishes requests with that name as reply-to.
@@ -174,7 +175,7 @@ func (r *replyConsumer) take(m *message.Message) bool {
 
 // replies are the consumers of replies on this node, by their names.
 type replies struct {
-	mu     sync.RWMutex
+	mu     rwlock.Mutex
 	byName map[string]*replyConsumer
 }
 

@@ -24,6 +24,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/stream"
 	"warren/metadata/base/retry"
+	"warren/metadata/base/rwlock"
 	"warren/metadata/state"
 )
 
@@ -103,7 +104,7 @@ type Service struct {
 	summarised    *slog.Logger // for warnings that a client can repeat at will
 	loggedReasons sync.Map     // the reasons of the warnings that were logged already
 	// retaining is read-locked from the routing of a retained message until the table's proxy has that message.
-	retaining sync.RWMutex
+	retaining rwlock.Mutex
 }
 
 // New makes a service.

@@ -147,30 +147,10 @@ func (s *Storage) AwaitClosing(stalled func() time.Duration, closeAll func() err
 	return errHangs
 }
 
-var errHangs = errors.New("the disk does not respond: exiting without closing its files")
+// HangsText is the reason of a node that exits while its disk hangs.
+const HangsText = "the disk does not respond"
 
-// stopTimeout is how long one call to the disk may hold up a node that was told to stop.
-const stopTimeout = 30 * time.Second
-
-// AwaitStop calls run, which runs a node that stops when ctx ends. It gives up waiting if a hanging disk keeps the node from stopping, as
-// can happen during the node's start.
-func (s *Storage) AwaitStop(ctx context.Context, run func() error) error {
-	ended := make(chan error, 1)
-	go func() { ended <- run() }()
-	select {
-	case err := <-ended:
-		return err
-	case <-ctx.Done():
-	}
-	for began := time.Now(); min(s.cfg.Files.Stalled(), time.Since(began)) < stopTimeout; {
-		select {
-		case err := <-ended:
-			return err
-		case <-time.After(time.Second):
-		}
-	}
-	return errHangs
-}
+var errHangs = errors.New(HangsText + ": exiting without closing its files")
 
 // Stalled returns for how long nothing could be written to the node's files.
 func (s *Storage) Stalled() time.Duration {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"warren/dataplane/broker/queues/queuehost/internal/scheduler"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/rwlock"
 	"warren/metadata/state"
 )
 
@@ -48,7 +48,7 @@ type Host struct {
 	createdAt              time.Time
 	featureRelease8Enabled atomic.Bool // state.FeatureRelease8 is enabled; see FollowFlags
 
-	mu     sync.RWMutex
+	mu     rwlock.Mutex
 	ended  bool // Close was called, so no more copies are made
 	copies map[backingqueue.ID]*queueCopy
 	nodes  map[string]*state.Node

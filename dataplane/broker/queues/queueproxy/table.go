@@ -5,7 +5,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/rwlock"
 	"warren/metadata/state"
 )
 
@@ -71,7 +71,7 @@ type Table struct {
 	lastInternalChannel atomic.Uint64 // numbers the channels that belong to no client
 	short               func() bool   // reports whether the memory for small deliveries is used up
 
-	mu      sync.RWMutex
+	mu      rwlock.Mutex
 	proxies map[backingqueue.ID]*Proxy
 	linked  map[protocol.NodeID]bool
 	pending map[backingqueue.ID]pendingReady // announcements for queues that this node does not know yet

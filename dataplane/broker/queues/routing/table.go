@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"warren/dataplane/broker/declare"
@@ -15,6 +14,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
 	"warren/metadata/base/clock"
+	"warren/metadata/base/rwlock"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -30,7 +30,7 @@ type Table struct {
 	Now func() clock.Even
 	log *slog.Logger
 
-	mu        sync.RWMutex
+	mu        rwlock.Mutex
 	vhosts    map[string]*vhost
 	suspended *vhost // see Suspend; usually nil
 

@@ -1,0 +1,47 @@
+package raftstore
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// withoutTimeouts keeps Raft from starting an election by itself.
+func withoutTimeouts(cfg *Config) { cfg.HeartbeatTimeout, cfg.LeaderLease = time.Hour, time.Hour }
+
+func TestOnlyVoterLeadsWithoutATimeout(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	c.tune = withoutTimeouts
+	c.start("a").propose("a", vhost(1))
+	c.kill("a")
+	c.start("a").propose("a", vhost(2))
+
+	c.kill("a")
+	c.tune = func(cfg *Config) { withoutTimeouts(cfg); cfg.Hold = true }
+	s := c.start("a").at("a")
+	if s.electedAlone.Load() {
+		t.Fatal("a node whose disk may be outdated has started an election")
+	}
+	s.Release()
+	c.propose("a", vhost(3))
+	term := s.raft.CurrentTerm()
+	s.Release()
+	c.propose("a", vhost(4))
+	if s.raft.CurrentTerm() != term {
+		t.Error("a repeated Release has started another election")
+	}
+}
+
+func TestVoterWithPeersWaitsForThem(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a", "b")
+	c.tune = withoutTimeouts
+	s := c.start("a").at("a")
+	c.eventually("the cluster is formed", s.configured)
+	s.Release()
+	if s.electedAlone.Load() || s.raft.State() != raft.Follower {
+		t.Errorf("the node is %v", s.raft.State())
+	}
+}

@@ -22,7 +22,7 @@
 //   - An adoption moves a virtual host from another broker, such as RabbitMQ, into this cluster.
 //   - A seal is the state in which a cluster admits no clients, so that only one site serves during and after a switch to a standby
 //     cluster.
-//   - A feature flag, such as state.FeatureRelease8 for release 0.8, allows what a release adds to disk and wire. A flag can be enabled
+//   - A feature flag, such as state.FeatureRelease9 for release 0.9, allows what a release adds to disk and wire. A flag can be enabled
 //     only when all nodes support it. The floor is the set of flags without which this release does not serve.
 //   - A tombstone keeps a deleted queue or virtual host for a while, so that an operator can undelete it.
 //

@@ -129,7 +129,7 @@ func (n *Node) memberReleases() (all floor.Members) {
 
 // releaseWith derives the release of a node from the flags that it supports. The node must not be too old to link.
 func releaseWith(features []string) floor.Release {
-	if slices.Contains(features, state.FeatureRelease8) {
+	if slices.Contains(features, state.FeatureRelease9) {
 		return floor.Current
 	}
 	return floor.Previous
@@ -153,14 +153,12 @@ func (n *Node) logUpgradeStep() {
 }
 
 // enableStoreFormats lets the store of messages use the formats that the enabled flags allow. Below the floor, the store writes what every
-// release reads. From the floor on it may keep old messages in packs, files that all queues share. With the flag of release 0.8, the packs'
-// indexes also hold the messages' priorities.
+// release reads. From the floor on it may keep old messages in packs, files that all queues share. The packs' indexes then hold
+// the messages' priorities.
 func (n *Node) enableStoreFormats(s *state.State) {
 	if !s.AtFloor() {
 		return
 	}
+	n.storage.Store().IndexPriorities()
 	n.storage.Store().UsePacks()
-	if s.FeatureEnabled(state.FeatureRelease8) {
-		n.storage.Store().IndexPriorities()
-	}
 }

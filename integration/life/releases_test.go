@@ -13,11 +13,9 @@ import (
 const (
 	program = "./ctl/warren"
 	// The life begins on the previous release, and enables the feature flag of this one.
-	previousName   = "0.7.0"
-	previousCommit = "ff26f7bf"
-	featureFlag    = "warren_0_8"
-	// newMetric is a metric that the previous release lacks.
-	newMetric = "warren_messages_expired_with_queue_total"
+	previousName   = "0.8.0"
+	previousCommit = "a53c11ce"
+	featureFlag    = "warren_0_9"
 )
 
 // release has a binary for the node with the wrong clock, and one for the others.
@@ -62,11 +60,11 @@ func (l *life) roll(to release) {
 	l.sample()
 }
 
-// checkRelease makes sure that a node runs the release that the test has installed.
+// checkRelease makes sure that a node runs the release that the test has installed. A node lists only the flags that it supports.
 func (l *life) checkRelease(node int, want release) {
-	m, err := l.scrape("/metrics", node)
-	if _, current := m.sums[newMetric]; err != nil || current != (want == l.current) {
-		l.t.Errorf("node %d does not run %s (error: %v)", node, want.name, err)
+	r := l.c.Tool("rabbitmqctl", node, "list_feature_flags")
+	if current := strings.Contains(r.Stdout, featureFlag); r.Code != 0 || current != (want == l.current) {
+		l.t.Errorf("node %d does not run %s: %+v", node, want.name, r)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 
 const (
 	convertingText = "converting the stopped cluster"
-	tooOldText     = "upgrade all nodes to 0.7.0 first"
+	tooOldText     = "upgrade all nodes to 0.8.0 first"
 )
 
 func awaitLog(t *testing.T, c *cluster.Cluster, text string, nodes ...int) {
@@ -80,7 +80,7 @@ func conversionIsInterrupted(t *testing.T, old string) {
 		c.Kill(2)
 		c.StartNodes(1, 2)
 	}
-	if flags := c.Ctl(1, "list_feature_flags"); strings.Count(flags, "disabled") != 1 || !strings.Contains(flags, "warren_0_8\tdisabled") {
+	if flags := c.Ctl(1, "list_feature_flags"); strings.Count(flags, "disabled") != 1 || !strings.Contains(flags, "warren_0_9\tdisabled") {
 		t.Errorf("only the newest flag must be left to the operator:\n%s", flags)
 	}
 

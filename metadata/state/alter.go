@@ -145,7 +145,7 @@ func (q *Queue) changeType(t QueueType) {
 
 // restoreFormer gives a restored queue the former declarations that it had in the backup.
 func (s *State) restoreFormer(index uint64, q *Queue, former []Declaration) {
-	if len(former) > 0 && s.FeatureEnabled(FeatureRelease8) {
+	if len(former) > 0 && s.keepsFormerDeclarations() {
 		q.FormerDeclarations, q.Altered = slices.Clone(former[:min(len(former), MaxFormerDeclarations)]), index
 	}
 }

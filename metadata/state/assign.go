@@ -75,8 +75,8 @@ func (s *State) assign(q *Queue) {
 			q.Members[i].Leaving = false
 		}
 	}
-	release8 := s.FeatureEnabled(FeatureRelease8)
-	if release8 {
+	refills := s.refillsMirrors()
+	if refills {
 		// Once the members are chosen, reviewFilling decides which are owed the backlog. reviewStandIns decides which are temporary.
 		defer s.reviewFilling(q, slices.Clone(q.Members))
 		q.reviewStandIns()
@@ -101,8 +101,8 @@ func (s *State) assign(q *Queue) {
 		// A stand-in becomes an ordinary member when the member that it replaces is gone. With FeatureRelease8 it also does so if that
 		// member has returned and the queue still has fewer permanent members than its policy asks for.
 		original := q.member(m.Replaces)
-		if m.Replaces != "" && (original == nil || release8 && original.State != MemberAway && q.permanentMemberCount() < rule.Count) {
-			q.Members[i].Replaces, q.Members[i].AutoSync = "", m.AutoSync && release8
+		if m.Replaces != "" && (original == nil || (refills && original.State != MemberAway && q.permanentMemberCount() < rule.Count)) {
+			q.Members[i].Replaces, q.Members[i].AutoSync = "", m.AutoSync && refills
 		}
 	}
 }
@@ -150,10 +150,10 @@ func (s *State) publish(index uint64, q *Queue, damaged ...string) {
 // noteMembers updates what the record remembers of each member's past: whether it has been synchronised, and when it left the view. was is the
 // record before the change.
 func (s *State) noteMembers(index uint64, q, was *Queue) {
-	notesFilled, release8 := s.notesFilledStandIns(), s.FeatureEnabled(FeatureRelease8)
+	notesFilled, refills := s.notesFilledStandIns(), s.refillsMirrors()
 	for i := range q.Members {
 		m := &q.Members[i]
-		if !release8 {
+		if !refills {
 			m.AutoSync = m.AutoSync || (notesFilled && m.Replaces != "" && m.Synchronised)
 			continue
 		}

@@ -120,8 +120,8 @@ func (s *State) NodeLackingFeature(feature string) (node string, ok bool) {
 	return "", false
 }
 
-// FeatureOf returns the feature flag that must be enabled before the command may be proposed, or "" if there is none. It ignores the flags
-// of the floor (FloorFeatures), which are always enabled.
+// FeatureOf returns the feature flag that must be enabled before the command may be proposed, or "" if there is none. It covers the
+// commands from release 0.8 on. The flags of the earlier commands are enabled in every cluster that proposes any.
 func FeatureOf(cmd Command) string {
 	switch c := cmd.(type) {
 	case *AddStandIn, *ReadmitCopy, *NotePurge, *GiveBack, *AlterQueue, *ForgetDeleted, *DropKeptCopies, *UndeleteQueue, *UndeleteVhost:

@@ -32,9 +32,9 @@ func (q *Queue) WaitsForSyncQueue(m Member) bool {
 func (m Member) StandsInTemporarily() bool { return m.Temporary && !m.Holder }
 
 // noteVacancies counts the places that the policy asks for, and that are empty only because nodes are down or drained. Queues that confirm
-// by majority have no vacancies, and none are recorded before the feature flag of version 0.8 is enabled.
+// by majority have no vacancies.
 func (s *State) noteVacancies(q *Queue) {
-	if q.Mirrored() && !q.Type.ByMajority() && q.permanentMemberCount() < len(s.nodes.vals) && s.FeatureEnabled(FeatureRelease8) {
+	if q.Mirrored() && !q.Type.ByMajority() && q.permanentMemberCount() < len(s.nodes.vals) && s.refillsMirrors() {
 		q.PendingAutoSyncMirrors = max(q.PendingAutoSyncMirrors, q.CopiesWanted(s.nodes.vals)-q.permanentMemberCount())
 	}
 }
@@ -43,7 +43,7 @@ func (s *State) noteVacancies(q *Queue) {
 // ha-mode exactly is a successor certain to be added. Under other modes, a mirror that waits for sync_queue counts as the successor, since
 // new hosts often join before the old ones leave.
 func (s *State) recordVacancy(q *Queue, m Member) {
-	if !m.AutoSync || m.Temporary || q.Type.ByMajority() || !s.FeatureEnabled(FeatureRelease8) {
+	if !m.AutoSync || m.Temporary || q.Type.ByMajority() || !s.refillsMirrors() {
 		return
 	}
 	waits := func(o Member) bool { return o.Node != m.Node && q.WaitsForSyncQueue(o) }

@@ -6,15 +6,15 @@ import "slices"
 // for granted, and so needs no branches for older releases. That is safe because no node comes up before the flags are enabled.
 const (
 	// FloorRelease is the oldest release that may share a cluster with this one.
-	FloorRelease = "0.7.0"
+	FloorRelease = "0.8.0"
 	// FloorFeature is the flag by which a node shows that it runs FloorRelease or a later one.
-	FloorFeature = FeatureRelease7
+	FloorFeature = FeatureRelease8
 )
 
 const numRaiseFloor = 73
 
 // floorFeatures are all supported flags except that of the one release after FloorRelease.
-var floorFeatures = slices.DeleteFunc(SupportedFeatures(), func(name string) bool { return name == FeatureRelease8 || name == FeatureRelease9 })
+var floorFeatures = slices.DeleteFunc(SupportedFeatures(), func(name string) bool { return name == FeatureRelease9 })
 
 // FloorFeatures returns the flags of FloorRelease, sorted.
 func FloorFeatures() []string { return slices.Clone(floorFeatures) }

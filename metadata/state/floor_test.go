@@ -20,7 +20,7 @@ func TestRaiseFloorConvertsTheStateWhateverTheNodesHaveNamed(t *testing.T) {
 		t.Fatal("a cluster without flags is at the floor")
 	}
 	m.ok(&RaiseFloor{Names: FloorFeatures()})
-	if !m.s.AtFloor() || m.s.FeatureEnabled(FeatureRelease8) {
+	if !m.s.AtFloor() || m.s.FeatureEnabled(FeatureRelease9) {
 		t.Errorf("the enabled flags are %q", m.s.Features())
 	}
 	if q := m.queue(id); q.Type != Quorum {

@@ -41,7 +41,7 @@ func (q *Queue) HasRing() bool {
 // noteHolders is called when q has got a master that may lack confirmed messages. Every other member that was ever in the view may have them.
 func (s *State) noteHolders(q *Queue) {
 	q.GivenBack = nil // the new master may lack those messages, too
-	if !s.FeatureEnabled(FeatureRelease8) || !q.KeepsHolders() {
+	if !s.hasHolders() || !q.KeepsHolders() {
 		return
 	}
 	for i, m := range q.Members {

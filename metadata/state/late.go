@@ -111,7 +111,7 @@ func (q *Queue) HasCounted(end LateEnd) bool {
 // loss. The copies that were not compared are recorded as late.
 func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
 	if s.notesLateCopies() {
-		q.recordLateCopies(c, s.FeatureEnabled(FeatureRelease8))
+		q.recordLateCopies(c, s.hasHolders())
 	}
 	m := q.member(c.Node)
 	m.State, m.JoinIndex = MemberUp, index
@@ -123,7 +123,7 @@ func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
 
 // continueWithLoss revives a queue that is down with a member that does not vouch for it, and records the loss.
 func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
-	if s.notesLateCopies() && !s.FeatureEnabled(FeatureRelease8) {
+	if s.notesLateCopies() && !s.hasHolders() {
 		q.Missed = q.Empty // read only by nodes of 0.7.0 and older; see ClaimSalvage
 	}
 	m := q.member(node)
@@ -137,7 +137,7 @@ func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
 // recordLateCopies adds to q.LateCopies the members whose copies were not compared when c revived the queue, since they may hold more
 // messages. Unsynchronised copies are added only if c says where the queue continues. A copy that has missed an earlier recovery keeps its
 // entry.
-func (q *Queue) recordLateCopies(c *RecoverQueue, release8 bool) {
+func (q *Queue) recordLateCopies(c *RecoverQueue, hasHolders bool) {
 	for _, m := range q.Members {
 		// vouched means that the copy was synchronised when the queue went down. That includes a torn copy, which has left LastSynchronised
 		// because its disk has lost messages, but knows exactly which ones.
@@ -157,7 +157,7 @@ func (q *Queue) recordLateCopies(c *RecoverQueue, release8 bool) {
 		// NoPowerLoss is updated, since nodes of older versions must reach the same state from the same command.
 		earlier := &q.LateCopies[i]
 		earlier.NoPowerLoss = earlier.NoPowerLoss && c.NoPowerLoss
-		if release8 {
+		if hasHolders {
 			earlier.Again, earlier.Next, earlier.Alone = late.Epoch, min(earlier.Next, late.Next), earlier.Alone || late.Alone
 		}
 	}

@@ -63,7 +63,7 @@ func (s *State) mirrorSynchronised(index uint64, c *MirrorSynchronised) Result {
 		return r
 	}
 	m.Synchronised, m.Holder = true, false
-	if s.FeatureEnabled(FeatureRelease8) {
+	if s.hasHolders() {
 		s.pruneLateCopies(q) // must precede assign: a late copy that lost its place would ask to be readmitted
 	}
 	s.assign(q) // surplus copies may go now

@@ -119,7 +119,7 @@ func (s *State) applyNodesDownToQueue(index uint64, was *Queue, down []DownNode)
 			// unfilled is a stand-in that has not got the backlog, and so loses its place. With FeatureRelease8 it keeps its place, because
 			// a stand-in that was in the view may have the only second copy of confirmed messages. A JoinIndex of 0 means that a member was
 			// never in the view.
-			unfilled := m.Replaces != "" && !m.Synchronised && !m.AutoSync && !s.FeatureEnabled(FeatureRelease8)
+			unfilled := m.Replaces != "" && !m.Synchronised && !m.AutoSync && !s.keepsUnfilledStandIns()
 			if m.Node == q.Master && q.Status == QueueRunning {
 				masterGone = d
 			} else if m.JoinIndex == 0 || unfilled {

@@ -95,6 +95,25 @@ func (s *State) notesEmptyCopies() bool {
 	return s.FeatureEnabled(FeatureUnwritten) && s.FeatureEnabled(FeatureRelease3)
 }
 
+// refillsMirrors: a mirror that was once synchronised is filled again, and so is the member that takes its place. Stand-ins may be
+// temporary, and a queue whose copies are all up gets none.
+func (s *State) refillsMirrors() bool { return s.FeatureEnabled(FeatureRelease8) }
+
+// keepsUnfilledStandIns: a stand-in that has been in the view keeps its place when its node goes down, even without the backlog.
+func (s *State) keepsUnfilledStandIns() bool { return s.FeatureEnabled(FeatureRelease8) }
+
+// hasHolders: a copy that may have messages which its queue lacks keeps its place until it has given them back.
+func (s *State) hasHolders() bool { return s.FeatureEnabled(FeatureRelease8) }
+
+// keepsDeleted: a deletion can leave a tombstone, and the state lists the queues that were destroyed for good.
+func (s *State) keepsDeleted() bool { return s.FeatureEnabled(FeatureRelease8) }
+
+// keepsFormerDeclarations: a restored queue gets the declarations that it had before it was altered.
+func (s *State) keepsFormerDeclarations() bool { return s.FeatureEnabled(FeatureRelease8) }
+
+// tagsSites: a new shovel or upstream adds the cluster's id to its site if the cluster has its default name.
+func (s *State) tagsSites() bool { return s.FeatureEnabled(FeatureRelease8) }
+
 // KeepsPositions reports whether shovels record their positions. It is for code that reads the data directory of a stopped node.
 func (s *State) KeepsPositions() bool { return s.FeatureEnabled(FeatureRelease3) }
 

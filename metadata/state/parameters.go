@@ -114,7 +114,7 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 	}
 	// A new job that declares queues at other brokers gets a tagged site if the cluster's name alone may not be unique; see OwnSite.
 	declaresQueues := c.Component == "shovel" || c.Component == "federation-upstream"
-	tagsSites := s.keepsSites() && s.FeatureEnabled(FeatureRelease8)
+	tagsSites := s.keepsSites() && s.tagsSites()
 	if !existed && declaresQueues && tagsSites && s.OwnSite() != s.clusterName {
 		now.Site = s.OwnSite()
 	}

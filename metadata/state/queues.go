@@ -205,7 +205,7 @@ func (s *State) deleteQueue(index uint64, c *DeleteQueue) Result {
 		s.noteExpired(q)
 	case c.Permanent:
 		s.noteDestroyed(q)
-	case c.Keep != nil && q.CanBeUndeleted() && s.FeatureEnabled(FeatureRelease8):
+	case c.Keep != nil && q.CanBeUndeleted() && s.keepsDeleted():
 		s.keepQueue(index, q, *c.Keep)
 	}
 	s.dropQueue(q)

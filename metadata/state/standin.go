@@ -81,14 +81,13 @@ func (s *State) replaceMirror(index uint64, c *ReplaceMirror) Result {
 	if !ok {
 		return r
 	}
-	release8 := s.FeatureEnabled(FeatureRelease8)
+	refills := s.refillsMirrors()
 	away, _ := q.Member(c.Node)
-	if !q.NeedsReplacement(away) || (release8 && q.HasAllCopiesUp()) {
+	if !q.NeedsReplacement(away) || (refills && q.HasAllCopiesUp()) {
 		return staleForQueue(q, "%s is not away without a stand-in", c.Node)
 	}
-	// If the absent member was to be filled with the backlog automatically (AutoSync), so is its stand-in. That rule needs the feature flag
-	// of version 0.8.
-	filled := away.AutoSync && release8
+	// If the absent member was to be filled with the backlog automatically (AutoSync), so is its stand-in.
+	filled := away.AutoSync && refills
 	if m := q.firstTemporaryMemberUp(); m != nil {
 		m.Temporary, m.Replaces, m.AutoSync = false, c.Node, m.AutoSync || filled
 		s.assign(q) // the stand-in may be synchronised already

@@ -60,7 +60,7 @@ func (s *State) deleteVhost(index uint64, c *DeleteVhost) Result {
 	// Keep asks for a tombstone, the record from which an operator can undelete the virtual host. Permanent overrides Keep, and also makes
 	// nodes that are away delete their copies of the queues when they return, instead of quarantining them.
 	var tombstone *Tombstone
-	if c.Keep != nil && !c.Permanent && s.FeatureEnabled(FeatureRelease8) {
+	if c.Keep != nil && !c.Permanent && s.keepsDeleted() {
 		tombstone = s.keepVhost(index, v, *c.Keep)
 	}
 	for _, t := range s.tombstonesIn(c.Name) { // those of queues deleted earlier; keepVhost has taken them over if it ran

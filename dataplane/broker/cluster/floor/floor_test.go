@@ -40,9 +40,9 @@ func TestTheMissingStepIsNamed(t *testing.T) {
 		below   bool
 		want    string
 	}{
-		{voters(Current, TooOld, TooOld), false, "runs on b, c: upgrade all nodes to 0.7.0 first"},
+		{voters(Current, TooOld, TooOld), false, "runs on b, c: upgrade all nodes to 0.8.0 first"},
 		{voters(Current, Previous), true, "disabled: run 'rabbitmqctl -n b enable_feature_flag all', or stop all nodes"},
-		{skipped, true, "start a with release 0.7.0, then run"},
+		{skipped, true, "start a with release 0.8.0, then run"},
 		{voters(Current, Previous), false, ""},
 		{voters(Current, Current), true, ""},
 	} {

@@ -108,31 +108,17 @@ func (c *core) serves(now time.Duration, node string) bool {
 
 // unheardBy counts the voters that have no contact with a node. It assumes that the node is silent here, so this node counts if it votes.
 func (c *core) unheardBy(now time.Duration, g group, node string) int {
-	return g.count(func(voter string) bool { return c.lacksContact(now, g, voter, node) })
+	return g.count(func(voter string) bool { return c.lacksContact(now, voter, node) })
 }
 
 // lacksContact says whether a voter confirms that a node, which is silent to this one, does not answer. A voter that is not heard
 // itself confirms nothing.
-func (c *core) lacksContact(now time.Duration, g group, voter, node string) bool {
+func (c *core) lacksContact(now time.Duration, voter, node string) bool {
 	switch {
 	case voter == c.self:
 		return true
 	case voter == node || !c.heardRecently(now, voter) || !c.reached(now, voter):
 		return false
-	case c.peers[voter].last.Report == nil:
-		return c.lacksContactWithoutReport(now, g, voter, node)
 	}
 	return slices.Contains(c.reportOf(voter).Unheard, node)
-}
-
-// detourIntervals is how many extra heartbeat intervals a node may be silent while its link to the leader may still get a detour through
-// another node.
-const detourIntervals = 3
-
-// lacksContactWithoutReport is lacksContact for a voter whose heartbeats have no report, as those of a node of 0.7.0 that has just started. The voter confirms the
-// silence if it calls its link to the node unsound. The leader also takes it as confirmed once the node must have paused, since a node pauses when
-// it does not reach a leader that its peers reach.
-func (c *core) lacksContactWithoutReport(now time.Duration, g group, voter, node string) bool {
-	hasPaused := c.contactGap(now, c.peers[node]) >= c.t.Unreachable+detourIntervals*c.t.Interval
-	return slices.Contains(c.peers[voter].last.DegradedLinks, node) || (g.leads && hasPaused)
 }

@@ -45,7 +45,7 @@ type heartbeat struct {
 	// packets.
 	DegradedLinks []string `msgpack:"u,omitempty"`
 	Lossy         []string `msgpack:"y,omitempty"`
-	// Report is nil from a node of 0.7.0 that has not read its metadata yet.
+	// Report is in every heartbeat. It is nil only in the zero value, which stands for a peer that was never heard.
 	Report *report `msgpack:"r,omitempty"`
 	// Ask: send a heartbeat back at once.
 	Ask bool `msgpack:"k"`

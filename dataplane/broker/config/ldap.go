@@ -158,7 +158,3 @@ func (l LDAP) allQueries() LDAPQuery {
 	}
 	return all
 }
-
-// HasVariableInPattern reports whether a query fills a variable into a regular expression. The variable's value matches only itself there,
-// so an operator who meant it as a pattern has to be told.
-func (l LDAP) HasVariableInPattern() bool { return l.allQueries().hasVariableInPattern() }

@@ -47,15 +47,6 @@ func (q LDAPQuery) has(kind string) bool {
 	return q.Kind == kind || slices.ContainsFunc(q.Parts, func(part LDAPQuery) bool { return part.has(kind) })
 }
 
-// hasVariableInPattern reports whether the query, or a part of it, fills a variable into the regular expression of a match.
-func (q LDAPQuery) hasVariableInPattern() bool {
-	if q.Kind != QueryMatch {
-		return slices.ContainsFunc(q.Parts, LDAPQuery.hasVariableInPattern)
-	}
-	pattern := q.Parts[1]
-	return pattern.Kind == QueryString && strings.Contains(pattern.Texts[0], "${")
-}
-
 // String writes the query as a term that readQuery reads.
 func (q LDAPQuery) String() string {
 	var fields []string

@@ -107,11 +107,10 @@ func rehearseStart(
 		settings.Log.Warn("unless the node gets its cookie from another --cookie-file or from RABBITMQ_ERLANG_COOKIE, "+
 			"it will be locked out", "error", err)
 	}
-	warnOfAccessChanges(settings.Log, settings.Config, stored)
 	if err := rehearseWithMetadata(settings, stored, unread, definitions); err != nil {
 		return err
 	}
-	warnOfChangedDefaults(settings.Log, settings.Config, definitions, stored) // last, so that these lines do not bury an error
+	warnOfMissingFlags(settings.Log, stored)
 	return nil
 }
 

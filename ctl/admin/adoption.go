@@ -95,9 +95,7 @@ type NodeAdoption struct {
 	Problem string `msgpack:"problem"`
 	Left    uint64 `msgpack:"left"`
 
-	// Accounts is always true, because 0.7.0 requires it. Complete says that under the requested version every queue was found empty or was
-	// given up.
-	Accounts bool                   `msgpack:"accounts"`
+	// Complete says that under the requested version every queue was found empty or was given up.
 	Complete bool                   `msgpack:"complete"`
 	Queues   []info.QueueMoveCounts `msgpack:"queues"`
 	// Risks maps a queue to the risk that the operator must accept for its messages that stay behind, or that the destination drops.

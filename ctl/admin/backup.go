@@ -73,20 +73,15 @@ type BackupClusterInfo struct {
 	Calendar clock.Calendar `msgpack:"calendar,omitempty"`
 	// Away are the virtual hosts that are being adopted, and whose messages are in the old cluster or are moving.
 	Away []string `msgpack:"away,omitempty"`
-	// Restores, Counts, Sites, Seals and KeepsSurplus announce features of backups. They are always true, and are sent because the tools of
-	// 0.7.0 check them.
-	Restores bool `msgpack:"restores"`
 	// Adopting is true if any adoption is unfinished, whichever cluster has its messages.
 	Adopting bool `msgpack:"adopting,omitempty"`
 	// Unfinished are the backups whose restores into this cluster have begun and not ended.
 	Unfinished []string `msgpack:"unfinished,omitempty"`
-	Counts     bool     `msgpack:"counts"`
-	Sites      bool     `msgpack:"sites"`
 	// DefaultType is the default_queue_type in the configuration of Node.
-	DefaultType  string     `msgpack:"default_type"`
-	Seals        bool       `msgpack:"seals"`
-	Seal         state.Seal `msgpack:"seal"` // whether the cluster is sealed, and so admits no clients
-	KeepsSurplus bool       `msgpack:"keeps_surplus,omitempty"`
+	DefaultType string     `msgpack:"default_type"`
+	Seal        state.Seal `msgpack:"seal"` // whether the cluster is sealed, and so admits no clients
+	// KeepsSurplus is always true. The backup tools refuse a cluster without it, which is of a release before 0.7.0.
+	KeepsSurplus bool `msgpack:"keeps_surplus,omitempty"`
 	// Version is that of Node. LoadsDefinitions and StaticShovels are from its configuration.
 	Version          string `msgpack:"version"`
 	LoadsDefinitions bool   `msgpack:"loads_definitions"`

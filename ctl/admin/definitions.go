@@ -146,8 +146,7 @@ func (r *ImportReport) Summary() string {
 // the same change as they are. With a colon and a node's name appended, it has the hash of the definitions of that node's last start.
 const ImportedParameter = "warren_imported_definitions"
 
-// ImportedRightsParameter is like ImportedParameter, but its hash covers only the users and permissions. It is set only if the feature flag
-// warren_0_8 is enabled.
+// ImportedRightsParameter is like ImportedParameter, but its hash covers only the users and permissions.
 const ImportedRightsParameter = ImportedParameter + ":rights"
 
 // IsImportMark reports whether a global parameter is ImportedParameter or ImportedRightsParameter, for the cluster or for a node.
@@ -156,7 +155,7 @@ func IsImportMark(name string) bool {
 }
 
 // IsInternalParameter reports whether a global parameter is one of the cluster's internal records. Exports leave those out, and imports do not set
-// them. A node of 0.7.0 knows only some of these names.
+// them.
 func IsInternalParameter(name string) bool {
 	return IsImportMark(name) || strings.HasPrefix(name, BackupParameters)
 }

@@ -19,7 +19,7 @@ const (
 type Scope struct {
 	Limited bool     `msgpack:"limited"`
 	VHosts  []string `msgpack:"vhosts"`
-	// Production adds the items of the checklist for production. A node before 0.7.0 ignores it; see Diagnosis.
+	// Production adds the items of the checklist for production.
 	Production bool `msgpack:"production,omitempty"`
 }
 

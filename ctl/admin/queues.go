@@ -110,8 +110,6 @@ type CriticalReport struct {
 	Unchecked []string `msgpack:"unchecked,omitempty"`
 	// Last means that all other nodes have shut down cleanly, so the whole cluster is being stopped.
 	Last bool `msgpack:"last,omitempty"`
-	// Counted is always true, because the tools of 0.7.0 require it.
-	Counted bool `msgpack:"counted,omitempty"`
 }
 
 // PromotionPlan describes the promotion of one copy of a queue that is down. Vouched means that no confirmed message would be lost.
@@ -154,7 +152,7 @@ type RingInfo struct {
 	Backlog *BacklogDiagnosis `msgpack:"backlog,omitempty" json:"backlog,omitempty"`
 	// Problems are further problems, such as slow confirms or rejected messages.
 	Problems []QueueProblem `msgpack:"troubles,omitempty" json:"troubles,omitempty"`
-	// Findings are the findings of warren doctor about the queue. A node before 0.7.0 sends none.
+	// Findings are the findings of warren doctor about the queue.
 	Findings []QueueFinding `msgpack:"findings,omitempty" json:"findings,omitzero"`
 	// Exclusive is true if the queue belongs to a connection, and so is never mirrored.
 	Exclusive bool `msgpack:"exclusive,omitempty" json:"-"`
@@ -288,7 +286,7 @@ type QuarantineSet struct {
 	Bytes     int64  `msgpack:"bytes"` // of bodies
 	Published int    `msgpack:"published"`
 	Path      string `msgpack:"path"`
-	// Owed means that the node returns the set to its queue automatically, once the feature flag warren_0_8 is enabled.
+	// Owed means that the node returns the set to its queue automatically.
 	Owed bool `msgpack:"owed,omitempty"`
 }
 

@@ -184,7 +184,7 @@ func (s *Service) askMover(ctx context.Context, v admin.AdoptionVersion) (admin.
 	v.Version = p.Version
 	answer, err := admin.AdoptionOfNode.Ask(ctx, s.Node(p.Runner.Node), v)
 	if err != nil { // another node is about to take over
-		answer = admin.NodeAdoption{Accounts: true, Problem: fmt.Sprintf("node %s does not answer: %v", p.Runner.Node, err)}
+		answer = admin.NodeAdoption{Problem: fmt.Sprintf("node %s does not answer: %v", p.Runner.Node, err)}
 	}
 	return answer, nil
 }

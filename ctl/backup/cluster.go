@@ -73,7 +73,7 @@ func connect(ctx context.Context, dial Dial) (*cluster, error) {
 	// Every release that this tool supports sets KeepsSurplus. Older releases cannot keep restored messages beyond a queue's length limit.
 	if !info.KeepsSurplus { // a restore or a switch of sites would lose messages there
 		_ = conn.Close()
-		return nil, admin.Errorf(admin.CodeRefused, "the cluster of %s lacks feature flags of release %s: use the warren of its own release, or upgrade it first",
+		return nil, admin.Errorf(admin.CodeRefused, "the cluster of %s runs a release before %s: use the warren of its own release, or upgrade it first",
 			info.Node, state.FloorRelease)
 	}
 	return &cluster{

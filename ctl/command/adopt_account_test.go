@@ -72,7 +72,7 @@ func (reversedNode) Close() error { return nil }
 func TestAccountOfTheWayBackDoesNotPassForThatOfTheSwitch(t *testing.T) {
 	node := reversedNode{admin.NewHandlers(nil, []admin.Handler{
 		admin.HandleQuery(admin.AdoptionAccount, func(context.Context, admin.AdoptionQuery) (admin.NodeAdoption, error) {
-			return admin.NodeAdoption{Accounts: true, Complete: true}, nil
+			return admin.NodeAdoption{Complete: true}, nil
 		}),
 		admin.HandleList(admin.ListAdoptions, func(context.Context, admin.AdoptionQuery) ([]info.Adoption, error) {
 			return []info.Adoption{{VHost: "/", Home: info.HomeOld, Phase: "settled"}}, nil

@@ -78,7 +78,7 @@ func (c *call) warnOfEarlierDeletions(ctx context.Context, node Client, vhost, q
 	if queue == "" {
 		scope, name, kind = admin.DeletedSelector{}, vhost, info.DeletedVHost
 	}
-	kept, _ := admin.ListDeleted.All(ctx, node, scope) // a node of 0.7.0 does not know the request, and keeps nothing
+	kept, _ := admin.ListDeleted.All(ctx, node, scope) // the deletion has succeeded, so a failure here only costs the warning
 	if slices.ContainsFunc(kept, func(d info.DeletedObject) bool { return d.Kind == kind && d.Name == name }) {
 		c.warn(format.Escape(fmt.Sprintf("an earlier %s named '%s' is still kept; 'rabbitmqctl forget_deleted' destroys it", kind, name)))
 	}

@@ -20,9 +20,9 @@ func TestPurgeSaysWhyAQueueThatExistsIsNotFound(t *testing.T) {
 	s.run("rabbitmqctl", "-q", "purge_queue", "away").want(t, exitUnavailable, "", "not_found: its node is away")
 }
 
-// The manual of 0.7.0 names the kind mqtt_disabled, which is never found any more.
+// The manual of 0.8.0 names the kind weak_mirroring, which is never found any more.
 func TestDoctorMayIgnoreAFormerKind(t *testing.T) {
-	for kinds, accepted := range map[string]bool{"mqtt_disabled,no_tls": true, "mqtt_disabled,no_such_kind": false} {
+	for kinds, accepted := range map[string]bool{"weak_mirroring,no_tls": true, "weak_mirroring,no_such_kind": false} {
 		c := &call{parsedArgs: parsedArgs{text: map[string]string{"ignore": kinds}}}
 		if err := checkDoctor(c); (err == nil) != accepted {
 			t.Errorf("--ignore %s: got %v, want accepted: %t", kinds, err, accepted)

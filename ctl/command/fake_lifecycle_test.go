@@ -50,13 +50,12 @@ func (f *fakeNode) revive(context.Context, admin.None) error { return nil }
 
 func (f *fakeNode) criticalQueues(context.Context, admin.None) (admin.CriticalReport, error) {
 	critical := f.stopCosts
-	critical.Queues, critical.Counted = f.critical, true
+	critical.Queues = f.critical
 	return critical, nil
 }
 
 func (f *fakeNode) quorumCritical(context.Context, admin.None) (admin.CriticalReport, error) {
 	critical := f.stopCosts
-	critical.Counted = true
 	return critical, nil
 }
 

@@ -51,7 +51,7 @@ func (f *fakeNode) node() admin.Node {
 		admin.HandleQuery(admin.Status, f.nodeStatus),
 		admin.HandleQuery(admin.ClusterStatus, f.clusterStatus),
 		admin.HandleList(admin.ListListeners, f.listListeners),
-		admin.HandleQuery(admin.Examine, func(context.Context, admin.Scope) (admin.Diagnosis, error) { // as before 0.7.0
+		admin.HandleQuery(admin.Examine, func(context.Context, admin.Scope) (admin.Diagnosis, error) {
 			return admin.Diagnosis{Node: "rmq1@localhost", Cluster: "shop", Healthy: true}, nil
 		}),
 		admin.HandleAction(admin.Stop, f.stop),

@@ -36,7 +36,7 @@ func salvageCommand() command {
 		usage:   "[<set>] [--vhost <vhost>] [--to-queue <queue> | --exchange <exchange> [--routing-key <key>]] [--keep] [--restart] [--allow-overflow]",
 		details: []string{
 			"<set>", "name of a set, as the command lists it without this argument. A set with returns_by_itself needs no command: " +
-				"its node publishes it when the queue has room and the feature flag warren_0_8 is enabled",
+				"its node publishes it when the queue has room",
 			"--vhost <vhost>", "virtual host to publish to; default: the vhost of the set's queue, or else /",
 			"--to-queue <queue>", "queue to publish to; default: the original queue",
 			"--exchange <exchange>", "exchange to publish to",

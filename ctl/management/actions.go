@@ -130,7 +130,7 @@ func (r *request) getRing() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Never null, because an empty list shows that the queue was examined. A node before 0.7.0 omits the list.
+	// Never null, because an empty list shows that the queue was examined.
 	found.Findings = append([]admin.QueueFinding{}, found.Findings...)
 	if !r.principal.Has(rights.Monitoring) { // the sentences name other users' connections
 		found.Declarations = nil

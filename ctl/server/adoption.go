@@ -91,8 +91,7 @@ func (a adoptionAdmin) adoptions() *adopt.Service {
 // adoptionOfNode reports whether this node has closed the client connections that a version of an adoption's record does not allow (Obeys).
 // If this node is the mover, it also reports the progress of the move.
 func (a adoptionAdmin) adoptionOfNode(_ context.Context, v admin.AdoptionVersion) (admin.NodeAdoption, error) {
-	// Accounts is always true, because version 0.7.0 requires it.
-	out := admin.NodeAdoption{Obeys: a.n.HasAppliedAdoption(v.VHost, v.Version), Accounts: true}
+	out := admin.NodeAdoption{Obeys: a.n.HasAppliedAdoption(v.VHost, v.Version)}
 	if v.Connections {
 		out.Connections = a.n.AdoptionConnections()
 	}

@@ -98,10 +98,8 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 		}
 		c = admin.BackupClusterInfo{
 			ID: s.ClusterID(), Name: s.ClusterName(), Node: a.cfg.Node, Addresses: map[string]string{},
-			// These five flags announce features of backups. Every node of this release has the features, but the tools of 0.7.0 still
-			// check the flags.
-			Restores: true, Counts: true, Sites: true, Seals: true, KeepsSurplus: true,
-			DefaultType: a.cfg.Config.QueueTypes.Default, Predecessors: analysis.Predecessors(s), Seal: s.Seal(),
+			KeepsSurplus: true,
+			DefaultType:  a.cfg.Config.QueueTypes.Default, Predecessors: analysis.Predecessors(s), Seal: s.Seal(),
 			Version: a.cfg.Version, LoadsDefinitions: a.cfg.Config.LoadsDefinitions(), StaticShovels: len(a.cfg.Config.Shovels),
 		}
 		for _, n := range s.Nodes() {

@@ -122,8 +122,7 @@ func (a deletedAdmin) chosen(ctx context.Context, c admin.DeletedSelector) (foun
 		what += fmt.Sprintf(" with the id %d", c.ID)
 	}
 	if a.n.DeletionRetention() == 0 {
-		return nil, admin.Errorf(admin.CodeNotFound, "no deleted %s is kept; deletions are kept only with the feature flag %s, "+
-			"and unless warren.keep_deleted is 0", what, state.FeatureRelease8)
+		return nil, admin.Errorf(admin.CodeNotFound, "no deleted %s is kept, because warren.keep_deleted is 0", what)
 	}
 	return nil, admin.Errorf(admin.CodeNotFound, "no deleted %s is kept; 'rabbitmqctl list_deleted' shows what can be undeleted", what)
 }

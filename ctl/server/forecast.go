@@ -166,8 +166,8 @@ func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) q
 	outlook := asked.Complete(a.n.Masters.ForecastInput(), a.cfg.Node)
 	danger := judge(outlook)
 	out := admin.CriticalReport{Alone: danger.SingleNode, Cluster: danger.ClusterCosts(), Unmirrored: danger.Unmirrored.Costs()}
-	out.Costs, out.Counted, out.Unchecked = danger.Costs(), true, asked.Unchecked() // the tools of 0.7.0 require Counted
-	out.Last = a.n.PauseReason() == "" && outlook.StoppedExcept(a.cfg.Node)         // the whole cluster is being stopped
+	out.Costs, out.Unchecked = danger.Costs(), asked.Unchecked()
+	out.Last = a.n.PauseReason() == "" && outlook.StoppedExcept(a.cfg.Node) // the whole cluster is being stopped
 	if why := a.n.PauseReason(); why != "" && !danger.SingleNode && len(out.Cluster) == 0 {
 		out.Cluster = []string{"this node is paused (" + why + "), and does not know what its stop would cost"}
 		out.Costs = out.Cluster

@@ -82,9 +82,8 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.ObjectName) (admin.RingI
 	a.addForecasts(ctx, &ring, q)
 	marks := a.n.Masters.Watermarks(ctx, q)
 	a.n.View(func(s *state.State) {
-		// FreeNode is the node that would get a temporary mirror as soon as a confirm waits for a second disk. Queues add such mirrors only
-		// once the feature flag of release 0.8 is enabled.
-		if s.FeatureEnabled(state.FeatureRelease8) && q.ConfirmsOnTwoDisks() {
+		// FreeNode is the node that would get a temporary mirror as soon as a confirm waits for a second disk.
+		if q.ConfirmsOnTwoDisks() {
 			ring.FreeNode, _ = s.FreeNode(q)
 		}
 		for _, m := range q.Members {
@@ -120,7 +119,7 @@ func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *
 	ring.Backlog, ring.Problems, ring.SalvageCommand = f.Backlogs[q.ID], why.Problems(q, figures[q.ID], vitals, a.n.Now()), why.SalvageCommand(q, f.Reports)
 	ring.FormerDeclarations, ring.Declarations = len(q.FormerDeclarations), why.Declarations(q, f.Reports, a.prober.Members())
 	ring.ConfirmWhen = vitals.ExplainConfirmWhen(q, figures[q.ID])
-	ring.PendingGiveBack = why.DescribePendingGiveBack(q, f.Reports, f.Outlook.Features)
+	ring.PendingGiveBack = why.DescribePendingGiveBack(q, f.Reports)
 	marked, err := a.diagnoseQueues(ctx, f)
 	if err != nil {
 		return nil, err

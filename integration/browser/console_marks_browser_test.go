@@ -229,8 +229,7 @@ func consoleHasFieldsForKeys(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.clean("forms")
 }
 
-// TestConsoleShowsNoHealthThatANodeDoesNotTell covers an upgrade behind a load balancer, where a page can get its
-// answers from a node before 0.7.0.
+// TestConsoleShowsNoHealthThatANodeDoesNotTell removes the fields about health from the answers that a page gets.
 func TestConsoleShowsNoHealthThatANodeDoesNotTell(t *testing.T) {
 	c := cluster.Start(t, 1)
 	if _, err := clientChannel(t, c, 1, "shop").QueueDeclare("orders", true, false, false, false, nil); err != nil {
@@ -247,7 +246,7 @@ func TestConsoleShowsNoHealthThatANodeDoesNotTell(t *testing.T) {
 	b.wait("the examined queue is green", `!!document.querySelector('main .health .mark.ok')`)
 
 	b.open("policies")
-	b.wait("the answers lack the fields of 0.7.0", `(() => {
+	b.wait("the answers lack the fields about health", `(() => {
 		const real = window.fetch;
 		window.fetch = async (url, options) => {
 			const got = await real(url, options);

@@ -120,10 +120,6 @@ func (f File) Pending(s *state.State) Pending {
 	if !p.Unchanged {
 		mark(admin.ImportedParameter, f.hash, once)
 	}
-	// The remaining marks wait for the feature flag of version 0.8, because an older node does not know that they are internal.
-	if !s.FeatureEnabled(state.FeatureRelease8) { // a node of 0.7.0 would export the other marks
-		return p
-	}
 	if !p.KeepsRights || globalValue(s, admin.ImportedRightsParameter) == "" {
 		mark(admin.ImportedRightsParameter, f.rightsHash, once && !p.KeepsRights)
 	}

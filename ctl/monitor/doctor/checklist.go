@@ -9,7 +9,6 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/monitor/why"
 	"warren/dataplane/base/info"
-	"warren/metadata/state"
 )
 
 // ChecklistFacts are the facts that only the checklist for production needs (docs/start/production.md).
@@ -23,8 +22,6 @@ type ChecklistFacts struct {
 const (
 	// leastNodes is the smallest number of voters that keeps a majority when one fails.
 	leastNodes = 3
-	// leastInSync is the smallest ha-min-in-sync with which a confirmed message is always on more than one disk.
-	leastInSync = 2
 )
 
 // checklistNotes are the kinds of findings that are usually notes, but become warnings when the checklist for production is checked.
@@ -42,7 +39,6 @@ func (e *examination) checkProduction() {
 	e.checkDiskLimits()
 	e.checkGuest()
 	e.checkPlainPorts()
-	e.checkWeakMirroring()
 
 	unchecked := "The doctor cannot judge the hosts and their sizes, the cookie, firewalls, the applications and their users, " +
 		"load balancers, alert rules, or whether a backup can be restored."
@@ -125,36 +121,4 @@ func (e *examination) checkPlainPorts() {
 		Remedy:  "Turn on TLS for clients and for the console, and close these ports. If a proxy ends TLS for the nodes, use --ignore no_tls.",
 		Command: Command("rabbitmq-diagnostics", nodes[0], "listeners"),
 	})
-}
-
-// checkWeakMirroring finds the mirrored queues whose policies lack ha-sync-mode or ha-min-in-sync, which they need until the feature flag
-// of version 0.8 (state.FeatureRelease8) is enabled. Without both the keys and the flag, confirmed messages can end up on a single disk. It
-// examines queues instead of policies, since a queue's keys may come from a policy and an operator policy together.
-func (e *examination) checkWeakMirroring() {
-	if slices.Contains(e.Outlook.Features, state.FeatureRelease8) {
-		return
-	}
-	var weak subjects
-	for _, q := range e.Outlook.Queues {
-		ha := q.Effective.HA()
-		if ha.Mode == "" || q.Type.ByMajority() || q.CopiesWanted(e.Outlook.Nodes) < leastInSync {
-			continue
-		}
-		var lacks []string
-		if ha.SyncMode != "automatic" {
-			lacks = append(lacks, "ha-sync-mode: automatic")
-		}
-		if q.MinCopies() < leastInSync {
-			lacks = append(lacks, "ha-min-in-sync: 2")
-		}
-		if len(lacks) > 0 {
-			weak.add(q.Vhost, q.Name, "its policy lacks "+why.JoinNames(lacks))
-		}
-	}
-	e.addAbout(weak, "mirrored queue can come to rest on one disk", "mirrored queues can come to rest on one disk", admin.Finding{
-		Kind: "weak_mirroring", Severity: admin.SeverityWarning,
-		Cause: "Without these keys and without the feature flag " + state.FeatureRelease8 + ", a mirror that returns empty stays " +
-			"incomplete until somebody synchronises it, and a master confirms without a mirror although another node could take one.",
-		Remedy: "Finish the upgrade, and enable that flag. Until then, set the policy with both keys.",
-	}, func(admin.Subject) string { return e.ctl("list_feature_flags") })
 }

@@ -111,11 +111,11 @@ var Kinds = []string{
 	"consumers_stuck", "consumers_blocked", "messages_returning", "messages_expiring", "messages_unroutable",
 	"queues_growing", "queues_paused", "confirms_slow",
 	"backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
-	"standby", "few_nodes", "low_disk_limit", "guest_user", "no_tls", "weak_mirroring", "checklist_unchecked",
+	"standby", "few_nodes", "low_disk_limit", "guest_user", "no_tls", "checklist_unchecked",
 }
 
 // FormerKinds are kinds that the doctor no longer reports. Scripts may still ask to ignore them.
-var FormerKinds = []string{"mqtt_disabled"}
+var FormerKinds = []string{"mqtt_disabled", "weak_mirroring"}
 
 // BroaderKind maps a kind to the broader kind under which an earlier release reported it. Ignoring the broader kind ignores both.
 var BroaderKind = map[string]string{"next_start": "certificate", "messages_in_doubt": "messages_lost"}

@@ -66,7 +66,7 @@ func (e *examination) checkMessagesInDoubt() {
 			continue
 		}
 		detail, command := fmt.Sprintf("%d possibly confirmed", q.LateMessages()), why.SalvageCommand(q, e.Reports)
-		switch owing := why.DescribePendingGiveBack(q, e.Reports, e.Outlook.Features); {
+		switch owing := why.DescribePendingGiveBack(q, e.Reports); {
 		case command != "":
 			first = cmp.Or(first, command)
 			kept.add(q.Vhost, q.Name, detail+"; "+command)

@@ -30,7 +30,6 @@ func withoutNodeC(mirrors ...state.Member) Facts {
 	f := healthy()
 	delete(f.Reports, "c")
 	f.Cluster.Nodes[2].Status, f.Outlook.Nodes[2].Status = "down", state.NodeDown
-	f.Outlook.Features = []string{state.FeatureRelease8}
 	q := f.Outlook.Queues[0]
 	q.Members = append(q.Members[:1], mirrors...)
 	return f
@@ -60,9 +59,7 @@ func TestOwedSetNeedsNoSalvage(t *testing.T) {
 	f.Outlook.Queues[0].LateEnds = []state.LateEnd{{Epoch: 2, Messages: 3}}
 	sets := []admin.QuarantineSet{{Name: "set", VHost: "/", Queue: "-q", ID: 1, Messages: 3, Reason: mirror.WhyDiverged, Owed: true}}
 	reporting(func(r *admin.NodeReport) { r.Quarantine = sets })(&f)
-	saysOf(t, f, "messages_in_doubt", "they return from b by themselves once the feature flag warren_0_8 is enabled", "salvage")
-	f.Outlook.Features = []string{state.FeatureRelease8}
-	saysOf(t, f, "messages_in_doubt", "as soon as the queue runs and has room", "salvage")
+	saysOf(t, f, "messages_in_doubt", "they return from b by themselves as soon as the queue runs and has room", "salvage")
 	sets[0].Owed = false
 	saysOf(t, f, "messages_in_doubt", "rabbitmqctl -n b salvage set", "seven days")
 }

@@ -136,13 +136,7 @@ func TestChecklistForProduction(t *testing.T) {
 		{listening(secure, local), ""},
 		{listening(local), "no_tls"},
 		{listening(secure, info.Listener{Protocol: "amqp", Interface: "[::]"}), "no_tls"},
-		{withPolicy(t, `{"ha-mode":"all","ha-sync-mode":"automatic","ha-min-in-sync":2}`), ""},
-		{withPolicy(t, `{"ha-mode":"all","ha-sync-mode":"automatic"}`), "weak_mirroring"},
-		{withPolicy(t, `{"ha-mode":"all","ha-min-in-sync":2}`), "weak_mirroring"},
-		{func(f *Facts) {
-			withPolicy(t, `{"ha-mode":"all"}`)(f)
-			f.Outlook.Features = []string{state.FeatureRelease8}
-		}, ""},
+		{withPolicy(t, `{"ha-mode":"all"}`), ""},
 	} {
 		f := healthy()
 		f.Checklist = &ChecklistFacts{DefaultDiskLimit: 50e6}

@@ -41,7 +41,7 @@ func TestAlarmOfANodeThatIsDownIsMarkedAsOld(t *testing.T) {
 func TestEndangeredQueuesKeepTheirTypes(t *testing.T) {
 	node := admin.NewHandlers(nil, []admin.Handler{
 		admin.HandleQuery(admin.CriticalQueues, func(context.Context, admin.None) (admin.CriticalReport, error) {
-			return admin.CriticalReport{Counted: true, Queues: make([]admin.QueueName, 2), Types: []string{"classic", "quorum"}}, nil
+			return admin.CriticalReport{Queues: make([]admin.QueueName, 2), Types: []string{"classic", "quorum"}}, nil
 		}),
 	})
 	v, err := CheckStop(t.Context(), node, admin.CriticalQueues)

@@ -129,9 +129,8 @@ func inDoubt(q *state.Queue, set admin.QuarantineSet) bool {
 }
 
 // DescribePendingGiveBack says which nodes give the messages in doubt back to a queue without an operator, and what they wait for. It
-// returns "" if no report has such messages. features are the enabled feature flags; nodes give messages back only with the flag of version
-// 0.8 (state.FeatureRelease8).
-func DescribePendingGiveBack(q *state.Queue, reports map[string]admin.NodeReport, features []string) string {
+// returns "" if no report has such messages.
+func DescribePendingGiveBack(q *state.Queue, reports map[string]admin.NodeReport) string {
 	var nodes []string
 	for _, node := range slices.Sorted(maps.Keys(reports)) {
 		if slices.ContainsFunc(reports[node].Quarantine, func(set admin.QuarantineSet) bool { return set.Owed && inDoubt(q, set) }) {
@@ -141,11 +140,7 @@ func DescribePendingGiveBack(q *state.Queue, reports map[string]admin.NodeReport
 	if len(nodes) == 0 {
 		return ""
 	}
-	when := "as soon as the queue runs and has room, and no alarm is on"
-	if !slices.Contains(features, state.FeatureRelease8) {
-		when = "once the feature flag " + state.FeatureRelease8 + " is enabled"
-	}
-	return "they return from " + JoinNames(nodes) + " by themselves " + when
+	return "they return from " + JoinNames(nodes) + " by themselves as soon as the queue runs and has room, and no alarm is on"
 }
 
 // SalvageCommand returns the command line that republishes a queue's messages in doubt if they do not return by themselves, or "" if no

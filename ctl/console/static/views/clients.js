@@ -88,7 +88,7 @@ export const close = (c, at, closed = () => { location.hash = '#/connections'; }
 
 // channelState is that of the channel's connection if that is blocked or closing. RabbitMQ calls a channel without traffic idle.
 function channelState({ warren_connection_state: ofConnection, idle_since: idle }) {
-  if (!ofConnection) return status('off', 'unknown'); // a node before 0.7.0 does not tell
+  if (!ofConnection) return status('off', 'unknown');
   if (ofConnection !== 'running') return status(stateKinds[ofConnection] ?? 'off', ofConnection);
   return idle ? status('off', 'idle') : status('ok', 'running');
 }

@@ -80,7 +80,7 @@ class Deleted extends View {
   /** @param {{deleted: {keep_seconds: number, items: Deletion[]}}} data */
   show({ deleted: { keep_seconds: seconds, items } }) {
     const about = seconds > 0 ? `Deleted virtual hosts and durable queues are kept for ${period(seconds)}, unless the disks get short.`
-      : 'Deletions are not kept: warren.keep_deleted is 0, or the feature flag warren_0_8 is off.';
+      : 'Deletions are not kept, because warren.keep_deleted is 0.';
     /** @param {Deletion} d */
     const name = (d) => [d.name, h('small', {}, isVHost(d) ? `virtual host with ${plural('queue', d.queues)}` : `in ${d.vhost}${d.of_deleted_vhost ? ', which was deleted' : ''}`)];
     return [

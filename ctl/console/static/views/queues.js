@@ -55,7 +55,7 @@ const rateOf = (head, deed, more) => ({
   cell: (q) => (q.warren_figures_known === false ? measured(null) : speed(q.message_stats?.[`${deed}_details`])),
 });
 
-// failureRate is how many messages a second are rejected or dropped. A master of an earlier version does not tell.
+// failureRate is how many messages a second are rejected or dropped. The rate is unknown if the master has not answered.
 export const failureRate = (q, name) => (q.warren_failure_rates ? speed({ rate: q.warren_failure_rates[name] }) : h('span', { class: 'zero', title: 'Unknown: the master does not tell' }, '?'));
 const failuresOf = (head, name, title) => ({ head, title, sort: `warren_failure_rates.${name}`, number: true, from: 'm', cell: (q) => failureRate(q, name) });
 

@@ -338,7 +338,6 @@ func (inc *incarnation) applyInitialState(s *state.State) (unknown []backingqueu
 	inc.loadedIndex.Store(s.Index())
 	inc.routes.Reload(s)
 	inc.queues.SetHolds(protected.Read(s))
-	inc.queues.FollowFlags(s)
 	for _, node := range s.Nodes() {
 		inc.nodeChanged(node)
 	}
@@ -393,8 +392,6 @@ func (inc *incarnation) apply(changes []state.Change) {
 			inc.nodeChanged(c.Node)
 		case state.ParametersChanged:
 			inc.tasks.Go(inc.cutoverGate.Follow)
-		case state.FeaturesChanged:
-			inc.node.meta.View(inc.queues.FollowFlags)
 		case state.GlobalsChanged:
 			inc.tasks.Go(inc.closeClientsIfSealed)
 		case state.NodeForgotten:

@@ -66,12 +66,7 @@ func (p currentInc) salvage() (quarantine.Incarnation, bool) {
 	if inc == nil {
 		return quarantine.Incarnation{}, false
 	}
-	up := quarantine.Incarnation{Context: inc.ctx, Number: inc.self.Incarnation, Routes: inc.routes, Proxies: inc.proxies}
-	p.meta.View(func(s *state.State) {
-		// Quarantined messages return to their queues automatically only when all nodes run release 0.8, which this flag shows.
-		up.GivesBack = s.FeatureEnabled(state.FeatureRelease8)
-	})
-	return up, true
+	return quarantine.Incarnation{Context: inc.ctx, Number: inc.self.Incarnation, Routes: inc.routes, Proxies: inc.proxies}, true
 }
 
 // queue returns a queue's metadata. It implements quarantine.Config.Queue.

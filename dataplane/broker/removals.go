@@ -26,16 +26,8 @@ func (n *Node) countMessages(ctx context.Context, queues []*state.Queue) (count 
 	return count
 }
 
-// DeletionRetention returns for how long a deletion that this node carries out now can be undone, or 0 if it cannot. Tombstones need the
-// feature flag of release 0.8.
-func (n *Node) DeletionRetention() (keep time.Duration) {
-	n.meta.View(func(s *state.State) {
-		if s.FeatureEnabled(state.FeatureRelease8) {
-			keep = n.cfg.KeepDeleted
-		}
-	})
-	return keep
-}
+// DeletionRetention returns for how long a deletion that this node carries out can be undone, or 0 if it cannot.
+func (n *Node) DeletionRetention() time.Duration { return n.cfg.KeepDeleted }
 
 // keep returns the description with which a deletion is to be kept, and notes that in its record. It returns nil if nothing is kept.
 func (n *Node) keep(removal *removals.Removal) *state.Deletion {

@@ -259,12 +259,9 @@ type Config struct {
 	Env      Env
 	// Gate decides when this copy, as master, may copy messages to or from a mirror. If it is nil, copying is always allowed.
 	Gate Gate
-	// MayFill reports whether a synchronisation may add so many bytes to the disk of this copy, as a mirror. It is asked only with
-	// warren_0_8, since a master of 0.7.0 cannot be told to wait. nil: a synchronisation may take all that the store admits.
+	// MayFill reports whether a synchronisation may add so many bytes to the disk of this copy, as a mirror. If it is nil,
+	// a synchronisation may take all that the store admits.
 	MayFill func(bytes int) bool
-	// FeatureRelease8Enabled, if not nil, reports whether the feature flag warren_0_8 is enabled. The lists of held and lacking positions need it
-	// (lacking.go).
-	FeatureRelease8Enabled func() bool
 	// Calendar is the clock by which the copy records when messages arrive. If it is nil, the copy does not record that.
 	Calendar Calendar
 	// Limits has every field set (Limits.WithDefaults), and may be shared between copies. nil: the defaults.

@@ -29,7 +29,7 @@ func (g *rig) settled() {
 
 // bereft is a master that has confirmed one message with its mirror, and has lost the mirror while the second was under way.
 func bereft(t *testing.T) *rig {
-	g := newRig(t, mA, nil, release8(Limits{}))
+	g := newRig(t, mA, nil)
 	g.twoDisks(2, 2, mA, mB)
 	g.attach(1)
 	g.publish(1, queue.PublishStored)
@@ -57,7 +57,7 @@ func TestConfirmWaitsUntilAStandInHasTheMessage(t *testing.T) {
 	g.settled()
 	g.wants("afterwards", "confirm 3")
 
-	standIn := newRig(t, mC, nil, release8(Limits{}))
+	standIn := newRig(t, mC, nil)
 	standIn.twoDisks(4, 1, mA, mC)
 	standIn.must(standIn.rep.Output(gm.Output{Kind: gm.Joined, Baselines: []gm.Baseline{{Sender: mA}, {Sender: mC}}}))
 	for _, m := range g.sent[before:] {
@@ -103,7 +103,7 @@ func TestBackfillWaitsForRoomInTheRing(t *testing.T) {
 
 // The promoted mirror has the message of a repeat, and cannot know that the dead master had it on its disk.
 func TestRepeatAfterAFailoverIsBackfilled(t *testing.T) {
-	g := newRig(t, mB, nil, release8(Limits{}))
+	g := newRig(t, mB, nil)
 	g.mirror(2)
 	a := Assignment{
 		Mirrored: true, Status: Running, View: gm.View{Version: 5, Members: []gm.Member{mB}}, Synchronised: []bool{true},
@@ -126,7 +126,7 @@ func TestRepeatAfterAFailoverIsBackfilled(t *testing.T) {
 }
 
 func TestTransientMessageNeedsNoSecondCopy(t *testing.T) {
-	g := newRig(t, mA, nil, release8(Limits{}))
+	g := newRig(t, mA, nil)
 	g.twoDisks(2, 1, mA)
 	g.attach(1)
 	_, _, err := g.rep.Backing().Publish(chX, backingqueue.Entry{Number: 1})

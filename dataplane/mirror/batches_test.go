@@ -89,7 +89,7 @@ func TestCancellationConcernsOnlyMirrorsThatAreBeingFilled(t *testing.T) {
 
 // receiving returns a mirror with the baseline 4 that holds the positions 1 to 4, and is being synchronised.
 func receiving(t *testing.T, limits Limits) *rig {
-	g := newRig(t, mB, nil, release8(limits))
+	g := newRig(t, mB, nil, limitedTo(limits))
 	g.mirror(4)
 	g.sync()
 	g.rep.meta.baseline = 4

@@ -10,7 +10,7 @@ import (
 
 // confirmingConsumed is a master with one mirror, and so many publishes that no disk has yet. Their positions equal their numbers.
 func confirmingConsumed(t *testing.T, limits Limits, publishes uint64) *rig {
-	g := newRig(t, mA, nil, release8(limits))
+	g := newRig(t, mA, nil, limitedTo(limits))
 	g.confirmConsumed(true)
 	g.attach(1)
 	for number := range publishes {

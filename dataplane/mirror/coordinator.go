@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"warren/dataplane/gm"
-	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 
@@ -29,14 +28,10 @@ func (r *Replica) sendPosition() error {
 	if len(to) == 0 {
 		return nil
 	}
-	// held lists the positions of the master's messages, merged into at most Limits.HeldRanges ranges. It is sent only once the feature
-	// flag warren_0_8 is enabled.
-	var held []backingqueue.Range
-	if r.featureRelease8Enabled() {
-		held = r.allHeld()
-		r.limits.NoteReached("HeldRanges", len(held) > r.limits.HeldRanges)
-		held = mergeRuns(held, r.limits.HeldRanges)
-	}
+	// held lists the positions of the master's messages, merged into at most Limits.HeldRanges ranges.
+	held := r.allHeld()
+	r.limits.NoteReached("HeldRanges", len(held) > r.limits.HeldRanges)
+	held = mergeRuns(held, r.limits.HeldRanges)
 	st := r.q.Stats()
 	// A damaged message that the store has just dropped is missing from st, so the Position must list it as lost.
 	if err := r.DiskDamaged(); err != nil {

@@ -50,7 +50,7 @@ func (g *rig) sentCounts() (sizes []int) {
 }
 
 func TestCountsAreBroadcastInMessagesOfBoundedSize(t *testing.T) {
-	g := newRig(t, mA, nil, release8(Limits{CountsPerMessage: pageSize + 1}))
+	g := newRig(t, mA, nil, limitedTo(Limits{CountsPerMessage: pageSize + 1}))
 	g.assign(2, 1, mA, 2, mA, mB)
 	for page := range uint64(5) {
 		g.rep.Backing().SetReturns(page*pageSize+1, 1)
@@ -65,7 +65,7 @@ func TestCountsAreBroadcastInMessagesOfBoundedSize(t *testing.T) {
 }
 
 func TestCountsWaitForAFullRingUnlessTheMasterMoves(t *testing.T) {
-	g := newRig(t, mA, nil, release8(Limits{CountsPerMessage: 1}))
+	g := newRig(t, mA, nil, limitedTo(Limits{CountsPerMessage: 1}))
 	g.assign(2, 1, mA, 2, mA, mB)
 	for page := range uint64(3) {
 		g.rep.Backing().SetReturns(page*pageSize+1, 1)
@@ -90,7 +90,7 @@ func TestRetryTimesReachTheMirrors(t *testing.T) {
 func TestStoredCountsStopAtTheirLimitsButTheDoubtLineDoesNot(t *testing.T) {
 	page := len(pageRecord(0, []tally{{slot: 1, count: 1}}).page)
 	for _, limits := range []Limits{{CountRecords: 2}, {CountBytes: 2 * page}} {
-		g := newRig(t, mA, nil, release8(limits))
+		g := newRig(t, mA, nil, limitedTo(limits))
 		g.assign(1, 1, mA, 1, mA)
 		b := g.rep.Backing()
 		for _, c := range []returnCount{{seq: 65, count: 1}, {seq: 129, count: 1}, {seq: 193, count: 1}, {seq: 65, count: 2}, {count: 9}} {

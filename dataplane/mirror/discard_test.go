@@ -14,7 +14,7 @@ import (
 func returning(t *testing.T) *rig {
 	g := newRig(t, mB, nil)
 	g.mirror(3)
-	return g.reopen(mB, release8(Limits{}))
+	return g.reopen(mB)
 }
 
 func TestHistoriesPartAtTheEndOfTheirNewestCommonEpoch(t *testing.T) {
@@ -119,7 +119,6 @@ func TestWhichReturningCopySaysThatItIsComplete(t *testing.T) {
 		{"one whose master knows its losses", func(_ *rig, p *op) { p.lost.more = false }, 0},
 		{"one with unknown losses of its own", func(g *rig, _ *op) { g.rep.meta.lost.more = true }, 0},
 		{"one with a lost message", func(g *rig, _ *op) { g.rep.meta.lost.messages = 1 }, 0},
-		{"one without the feature flag", func(g *rig, _ *op) { g.rep.cfg.FeatureRelease8Enabled = nil }, 0},
 	} {
 		g, p := returning(t), &op{lost: lostMessages{shortfall: shortfall{more: true}}}
 		g.must(g.rep.awaitBaseline())

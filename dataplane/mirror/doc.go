@@ -30,8 +30,6 @@
 //     attempt, except below a position called the doubt line, where marks may be a new master's precaution. A death mark is a special count
 //     that says why a message waits to be dead-lettered. Arrival marks are unrelated, and say when messages came (arrivals.go).
 //   - An LSN numbers a change of the local store. The outbox holds broadcasts for which the ring has no room yet.
-//   - warren_0_8 (state.FeatureRelease8) is a feature flag that is enabled once all nodes run version 0.8 or later. Until then, a copy
-//     sends and stores nothing that version 0.7.0 cannot read.
 //
 // # Invariants
 //
@@ -104,8 +102,8 @@
 //	2 Batch  number, to (all below is the same then), ranges to drop, entries [seq, ref, number, delivered, message]…
 //	3 Ack    number of the newest that was taken, number of the newest that is on disk with all before it
 //	4 Want, 5 Found: see retrieve.go
-//	6 NoRoom the mirror's disk is full (with warren_0_8)
-//	7 Complete the mirror was complete in the epoch that stands in place of the id (with warren_0_8)
+//	6 NoRoom the mirror's disk is full
+//	7 Complete the mirror was complete in the epoch that stands in place of the id
 //
 // # Operations on the ring
 //
@@ -118,7 +116,7 @@
 //	 2   MasterEnds    Control  epoch
 //	 3   Position      Barrier  epoch, nextSeq, oldestSeq, messages held, next ref, [[node, incarnation, joinIndex]…] whom it
 //	                            concerns, [epoch, firstSeq, …], [floor epoch, floor seq, known]; as NewMaster: what was lost;
-//	                            with warren_0_8: the ranges of the messages held
+//	                            the ranges of the messages held
 //	 4   Publish       Bulk     seq, ref, number, message (package message)
 //	 5   Refused       Bulk     ref, number
 //	 6   Remove        Barrier  reason, how many messages the master dropped, ranges (Control if nothing of it is to be durable)

@@ -172,7 +172,7 @@ func fullMirror(t *testing.T, configure ...func(*Config)) *pair {
 }
 
 func TestMirrorWithoutRoomWaitsWithoutAPlace(t *testing.T) {
-	p := fullMirror(t, release8(Limits{}))
+	p := fullMirror(t)
 	for range 3 {
 		left := slices.Collect(p.a.rep.Transfers())
 		if len(left) > 0 || p.a.rep.Blocked() || p.a.rep.SyncState().NoRoom != "b" {
@@ -193,7 +193,7 @@ func TestMirrorWithoutRoomWaitsWithoutAPlace(t *testing.T) {
 }
 
 func TestWaitForRoomCanBeCancelled(t *testing.T) {
-	p := fullMirror(t, release8(Limits{}))
+	p := fullMirror(t)
 	if was, err := p.a.rep.CancelSync(); !was || err != nil {
 		t.Fatalf("cancel: %t, %v", was, err)
 	}
@@ -207,17 +207,6 @@ func TestWaitForRoomCanBeCancelled(t *testing.T) {
 	if _, err := p.a.rep.SyncQueue(); err != nil || p.a.rep.SyncState().Cancelled != nil {
 		t.Errorf("after sync_queue: %+v, %v", p.a.rep.SyncState(), err)
 	}
-}
-
-// A master of the previous release does not know the message syncNoRoom.
-func TestFullMirrorIsSilentBeforeTheFeatureFlag(t *testing.T) {
-	p := fullMirror(t)
-	if p.a.rep.runs[p.self] == nil {
-		t.Fatal("the mirror has said that it has no room")
-	}
-	p.b.store.SetFull(false)
-	p.ticks(stalledTicks + 1 + retryTicks)
-	p.finish()
 }
 
 func TestRetrievalAwaitsItsTurn(t *testing.T) {
@@ -241,7 +230,7 @@ func TestRetrievalAwaitsItsTurn(t *testing.T) {
 // A mirror that has room for a probe, but not for the batch that it has refused, must not be sent that batch again and again.
 func TestMirrorWaitsForRoomForTheRefusedBatch(t *testing.T) {
 	p, room := alone(t, 6), 1
-	p.join(SyncPolicy{Automatic: true}, nil, release8(Limits{BatchBytes: 1}), func(c *Config) {
+	p.join(SyncPolicy{Automatic: true}, nil, limitedTo(Limits{BatchBytes: 1}), func(c *Config) {
 		c.MayFill = func(bytes int) bool { return bytes <= room }
 	})
 	p.offers()

@@ -151,7 +151,7 @@ func TestMirrorAnswersOnlyTheWantOfItsMaster(t *testing.T) {
 func TestFoundEndsBeforeTheFirstMessageThatDoesNotFit(t *testing.T) {
 	one := len(appendEntry(nil, &backingqueue.Entry{Seq: 1, Ref: 1, Number: 1, Message: msgOf("m1")}))
 	for limit, want := range map[int]uint64{1: 1, 2 * one: 2, 2*one + 1: 3, 4 * one: 9} {
-		g := newRig(t, mB, nil, release8(Limits{BatchBytes: limit}))
+		g := newRig(t, mB, nil, limitedTo(Limits{BatchBytes: limit}))
 		g.mirror(4)
 		g.rep.answerWant(mA.Node, mA.Incarnation, &syncMessage{epoch: 1, gone: span(1, 10)})
 		g.must(decodeSync(g.synced[0].payload, func(m *syncMessage) (bool, error) {

@@ -15,8 +15,7 @@ import (
 type lacking struct {
 	positions []backingqueue.Range
 	// surplus is how many of the positions may stand for no message. For example, a master that holds 1-10 and 21-30 may name them as 1-30,
-	// which gives a surplus of 10. It is 0 unless the list was too long to be sent or stored exactly, or the master has sent no list
-	// (before warren_0_8).
+	// which gives a surplus of 10. It is 0 unless the list was too long to be sent or stored exactly.
 	surplus int
 }
 

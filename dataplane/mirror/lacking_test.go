@@ -75,7 +75,8 @@ func TestMasterFailsWhileItPassesOnAFoundMessage(t *testing.T) {
 			}
 			whole := newRig(t, mB, nil)
 			whole.mirror(3)
-			if kept, err := whole.rep.keepSharedHistory(g.lastOf(opPosition), nil); kept != 3 || err != nil {
+			// The whole copy keeps the second message if the queue has lost it, and drops it if it was consumed.
+			if kept, err := whole.rep.keepSharedHistory(g.lastOf(opPosition), nil); uint64(kept) != 2+c.lost || err != nil {
 				t.Errorf("a whole copy keeps %d of its 3 messages under the new master (%v)", kept, err)
 			}
 		})
@@ -96,7 +97,7 @@ func TestMirrorWithAGapAsksForWhatItLacks(t *testing.T) {
 
 // joinedLate is a mirror that has joined a queue whose master holds the messages 1 to 3, 6 and 8 to 9.
 func joinedLate(t *testing.T, limits Limits) *rig {
-	g := newRig(t, mB2, nil, release8(limits))
+	g := newRig(t, mB2, nil, limitedTo(limits))
 	g.rejoin(Assignment{}, nil, op{
 		epoch: 1, seq: 10, oldest: 1, count: 6, epochs: []epochStart{{1, 1}},
 		held: []backingqueue.Range{{First: 1, Last: 3}, {First: 6, Last: 6}, {First: 8, Last: 9}},
@@ -104,9 +105,9 @@ func joinedLate(t *testing.T, limits Limits) *rig {
 	return g
 }
 
-func release8(limits Limits) func(*Config) {
+func limitedTo(limits Limits) func(*Config) {
 	limits = limits.WithDefaults()
-	return func(c *Config) { c.FeatureRelease8Enabled, c.Limits = func() bool { return true }, &limits }
+	return func(c *Config) { c.Limits = &limits }
 }
 
 func TestPromotedMirrorAsksForExactlyWhatItLacks(t *testing.T) {
@@ -123,7 +124,7 @@ func TestPromotedMirrorAsksForExactlyWhatItLacks(t *testing.T) {
 		g := joinedLate(t, c.limits)
 		g.hear(mA, encodeRemove(second, 0, 1))
 		if c.restart {
-			g = g.reopen(mB2, release8(c.limits))
+			g = g.reopen(mB2, limitedTo(c.limits))
 		}
 		g.promoteWithLoss(mB2)
 		lost, unknown := g.rep.Losses()
@@ -136,7 +137,7 @@ func TestPromotedMirrorAsksForExactlyWhatItLacks(t *testing.T) {
 func TestPositionNamesTheMastersMessages(t *testing.T) {
 	for runs, want := range map[int]string{10: "1, 3, 5-7", 2: "1, 3-7"} {
 		p := alone(t, 7)
-		release8(Limits{HeldRanges: runs})(&p.a.rep.cfg)
+		limitedTo(Limits{HeldRanges: runs})(&p.a.rep.cfg)
 		p.a.rep.limits = p.a.rep.cfg.Limits
 		p.remove(2, 4)
 		p.join(SyncPolicy{}, earlier(t, 2))

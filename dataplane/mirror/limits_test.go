@@ -11,7 +11,7 @@ import (
 )
 
 func TestMasterFailsWhenItsOutboxOverflows(t *testing.T) {
-	g := newRig(t, mA, nil, release8(Limits{OutboxOperations: 1}))
+	g := newRig(t, mA, nil, limitedTo(Limits{OutboxOperations: 1}))
 	g.assign(2, 1, mA, 2, mA, mB)
 	g.full = true
 	g.must(g.rep.broadcastControl(encodeNeedPosition()))
@@ -22,7 +22,7 @@ func TestMasterFailsWhenItsOutboxOverflows(t *testing.T) {
 
 func TestGatheredOperationsLeaveWhenTheyFillAMessage(t *testing.T) {
 	small := encodeOriginClosed(1)
-	g := newRig(t, mA, nil, release8(Limits{GatherBytes: len(joinOps(encodeOriginClosed(1), small))}))
+	g := newRig(t, mA, nil, limitedTo(Limits{GatherBytes: len(joinOps(encodeOriginClosed(1), small))}))
 	g.assign(2, 1, mA, 2, mA, mB)
 	g.sent = nil
 	for want := range 2 {

@@ -51,8 +51,8 @@ type meta struct {
 	// number is marked as unknown.
 	lacks shortfall
 	lost  lostMessages // the queue's account of all messages that it has lost
-	// lacking covers the positions of the messages that lacks counts. It is stored only once the feature flag warren_0_8 is enabled. It is
-	// nil if no list is stored, and empty if the copy lacks none.
+	// lacking covers the positions of the messages that lacks counts. It is nil if no list is stored, as by releases before 0.8,
+	// and empty if the copy lacks none.
 	lacking []backingqueue.Range
 }
 
@@ -189,7 +189,7 @@ func (r *Replica) saveMeta() error {
 	r.meta.lacks = r.missingCount()
 	stored := r.meta
 	stored.lacking = nil
-	if stored.unreconciled && r.featureRelease8Enabled() {
+	if stored.unreconciled {
 		r.limits.NoteReached("LackingRanges", len(r.lacking.positions) > r.limits.LackingRanges)
 		stored.lacking = append([]backingqueue.Range{}, mergeRuns(r.lacking.positions, r.limits.LackingRanges)...)
 	}

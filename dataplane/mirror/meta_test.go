@@ -108,16 +108,14 @@ func TestMetaOfEachVersionIsRead(t *testing.T) {
 	}
 }
 
-func TestListOfLackingPositionsIsStoredOnlyWithTheFlag(t *testing.T) {
-	for _, enabled := range []bool{false, true} {
-		for _, unreconciled := range []bool{false, true} {
-			g := newRig(t, mB, nil, func(c *Config) { c.FeatureRelease8Enabled = func() bool { return enabled } })
-			g.rep.meta.unreconciled = unreconciled
-			g.must(g.rep.saveMeta())
-			stored, err := decodeMeta(g.rep.q.Meta())
-			g.must(err)
-			wantEqual(t, "a list is stored", stored.lacking != nil, enabled && unreconciled)
-		}
+func TestListOfLackingPositionsIsStoredOnlyByAnUnreconciledCopy(t *testing.T) {
+	for _, unreconciled := range []bool{false, true} {
+		g := newRig(t, mB, nil)
+		g.rep.meta.unreconciled = unreconciled
+		g.must(g.rep.saveMeta())
+		stored, err := decodeMeta(g.rep.q.Meta())
+		g.must(err)
+		wantEqual(t, "a list is stored", stored.lacking != nil, unreconciled)
 	}
 }
 
@@ -170,7 +168,7 @@ func TestWhichOpenedOriginsMustBeDurable(t *testing.T) {
 }
 
 func TestExactListOfLostPositionsIsWrittenOnlyWhenItChanges(t *testing.T) {
-	g := newRig(t, mB, nil, release8(Limits{WantedRanges: 2}))
+	g := newRig(t, mB, nil, limitedTo(Limits{WantedRanges: 2}))
 	save := func(wanted ...uint64) (writes backingqueue.LSN) {
 		before := g.rep.q.Last()
 		g.rep.meta.lost.wanted = runsOf(wanted...)

@@ -45,8 +45,7 @@ const (
 	opSkip
 	opArrivals // when the messages before a Position arrived
 	opConsumerStats
-	// opBackfill is a publish for a position below a joining mirror's baseline. It is sent only once all nodes run version 0.8
-	// (state.FeatureRelease8).
+	// opBackfill is a publish for a position below a joining mirror's baseline.
 	opBackfill
 )
 

@@ -141,11 +141,6 @@ func (r *Replica) loadRecords() error {
 	return r.returns.load(stored.counts)
 }
 
-// featureRelease8Enabled reports whether warren_0_8 is enabled.
-func (r *Replica) featureRelease8Enabled() bool {
-	return r.cfg.FeatureRelease8Enabled != nil && r.cfg.FeatureRelease8Enabled()
-}
-
 // Role is what this copy is at present.
 func (r *Replica) Role() Role { return r.role }
 

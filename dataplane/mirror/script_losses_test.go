@@ -74,7 +74,7 @@ func TestUnsureMasterHasNoMessageDeleted(t *testing.T) {
 		_, err := g.rep.q.Remove(second) // the disk loses the message without knowing
 		g.must(err)
 		g.must(g.rep.Close())
-		g.open(b2, true, release8(Limits{}))
+		g.open(b2, true)
 		if rejoins {
 			g.assign(9, 1, mA, 1, mA, b2)
 			g.must(g.rep.Output(gm.Output{Kind: gm.Joined, Baselines: []gm.Baseline{{Sender: mA}, {Sender: b2}}}))

@@ -342,7 +342,7 @@ func (s *sim) gmMember(m member) gm.Member {
 }
 
 // twoDisks tells whether a confirm needs a second copy. The masters of this simulation wait for one without a time limit.
-func (s *sim) twoDisks(r *record) bool { return s.mode.release8 && r.mirrored && !s.mode.reserve }
+func (s *sim) twoDisks(r *record) bool { return r.mirrored && !s.mode.reserve }
 
 func (s *sim) assignment(r *record) Assignment {
 	v, synced := s.view(r)
@@ -405,7 +405,6 @@ func (n *simNode) open() {
 	n.rep, err = New(Config{
 		Queue: simQueue, Name: "q", VHost: "/", Node: n.name, Incarnation: n.inc, Durable: true, Store: watchedStore{q, n}, Recovery: rec, Env: n,
 		Limits: &n.s.limits, Outdated: rec.Found && n.s.rec().member(n.id).join < n.outdatedBefore,
-		FeatureRelease8Enabled: func() bool { return n.s.mode.release8 },
 	})
 	if err != nil {
 		n.s.fail("%s: new: %v", n.name, err)

@@ -55,7 +55,6 @@ type simMode struct {
 	damage    bool // disks lose messages that another copy has
 	ruin      bool // disks lose any messages, also while they run, without knowing which, or by being replaced
 	reserve   bool // ha-min-in-sync: 2
-	release8  bool // warren_0_8 is enabled
 }
 
 type simLink struct {
@@ -108,7 +107,6 @@ func newSim(seed uint64) *sim {
 	}
 	s.mode.ruin = s.chance(40)
 	s.mode.reserve = !s.mode.policies && s.chance(35)
-	s.mode.release8 = s.chance(80) && seed%4 != 0
 	s.limits = smallLimits(seed)
 	for i := range s.mode.nodes {
 		n := &simNode{s: s, id: i, name: fmt.Sprintf("n%d", i), store: memstore.New()}

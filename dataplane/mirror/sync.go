@@ -47,12 +47,12 @@ const (
 	syncOffer syncKind = iota + 1
 	syncBatch
 	syncAck
-	// syncWant and syncFound fetch lost messages from a mirror (retrieve.go). A mirror that can answer syncWant says so in its offers.
+	// syncWant and syncFound fetch lost messages from a mirror (retrieve.go).
 	syncWant
 	syncFound
-	// syncNoRoom says that the mirror's disk has no room for the synchronisation. It is sent only with warren_0_8.
+	// syncNoRoom says that the mirror's disk has no room for the synchronisation.
 	syncNoRoom
-	// syncComplete says that the mirror was complete in the epoch that id names (unknown_loss.go). It is sent only with warren_0_8.
+	// syncComplete says that the mirror was complete in the epoch that id names (unknown_loss.go).
 	syncComplete
 )
 
@@ -80,7 +80,7 @@ type syncMessage struct {
 func (m *syncMessage) encode() []byte {
 	b := make([]byte, 0, 64+20*len(m.gone))
 	// Every message begins with four fields: version, kind, epoch and id.
-	fields := map[syncKind]int{syncOffer: 9, syncBatch: 7 + m.count, syncAck: 6, syncWant: 5, syncFound: 5 + m.count, syncNoRoom: 4, syncComplete: 4}[m.kind]
+	fields := map[syncKind]int{syncOffer: 8, syncBatch: 7 + m.count, syncAck: 6, syncWant: 5, syncFound: 5 + m.count, syncNoRoom: 4, syncComplete: 4}[m.kind]
 	b = fastmsgpack.AppendUint(fastmsgpack.AppendArray(b, fields), syncVersion)
 	b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, uint64(m.kind)), m.epoch), m.id)
 	switch m.kind {
@@ -91,8 +91,7 @@ func (m *syncMessage) encode() []byte {
 		if err != nil {
 			panic(fmt.Sprintf("mirror: a bitmap cannot be written to memory: %v", err))
 		}
-		// The last field says that this mirror can answer Want. A master of 0.7.0 asks only such mirrors.
-		return fastmsgpack.AppendBool(fastmsgpack.AppendBytes(b, held), true)
+		return fastmsgpack.AppendBytes(b, held)
 	case syncBatch:
 		return appendRanges(fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, m.number), m.to), m.gone)
 	case syncWant, syncFound:

@@ -105,9 +105,8 @@ func (r *Replica) offerStep() (more bool) {
 	if in.ended {
 		return false
 	}
-	// After a refusal for lack of room, the mirror refuses again without an offer until the disk has room. Only masters with warren_0_8
-	// (featureRelease8Enabled) understand the refusal.
-	if r.refused && r.featureRelease8Enabled() && !r.hasRoom() {
+	// After a refusal for lack of room, the mirror refuses again without an offer until the disk has room.
+	if r.refused && !r.hasRoom() {
 		r.refuseForRoom()
 		return false
 	}
@@ -159,15 +158,12 @@ func (r *Replica) beginBatch(node string, incarnation uint64, m *syncMessage, by
 // removals free space. The master begins another synchronisation after a while.
 var errNoRoom = errors.New("no room for a synchronisation")
 
-// refuseForRoom ends the synchronisation for which the disk has no room, and tells the master. Before warren_0_8 the master has to
-// notice the mirror's silence.
+// refuseForRoom ends the synchronisation for which the disk has no room, and tells the master.
 func (r *Replica) refuseForRoom() {
 	in := r.incoming
 	r.incoming, r.refused, r.refusedIn = nil, true, in.epoch
-	if r.featureRelease8Enabled() {
-		m := syncMessage{kind: syncNoRoom, epoch: in.epoch, id: in.id}
-		r.env.SendSync(in.master, m.encode(), nil)
-	}
+	m := syncMessage{kind: syncNoRoom, epoch: in.epoch, id: in.id}
+	r.env.SendSync(in.master, m.encode(), nil)
 }
 
 // probeBody stands for a batch when the disk is asked for room. It is never written.
@@ -181,7 +177,7 @@ func (r *Replica) hasRoom() bool {
 
 // mayFill reports whether a synchronisation may add so many bytes to this copy's disk.
 func (r *Replica) mayFill(bytes int) bool {
-	return r.cfg.MayFill == nil || !r.featureRelease8Enabled() || r.cfg.MayFill(bytes)
+	return r.cfg.MayFill == nil || r.cfg.MayFill(bytes)
 }
 
 // storeBatchEntry stores an entry of a batch, unless it was removed since it was read.

@@ -32,9 +32,9 @@ type unknownLoss struct {
 // an account, the flag more is the mark for unknown ones.
 func (r *Replica) reportIfComplete(master gm.Member, p *op) {
 	// The copy must not follow the present master yet, and its disk must still have everything that the copy stored (IsTrusted). The notice
-	// is sent only if the master has the mark, if this copy's own account has no loss, and if all nodes know syncComplete (warren_0_8).
+	// is sent only if the master has the mark, and this copy's own account has no loss.
 	complete := r.wasSynchronised() && r.copyState.Link() != standing.Following && r.copyState.IsTrusted() && len(r.q.Lost()) == 0
-	if !complete || !p.lost.more || r.meta.lost.more || r.meta.lost.missing() > 0 || !r.featureRelease8Enabled() {
+	if !complete || !p.lost.more || r.meta.lost.more || r.meta.lost.missing() > 0 {
 		return
 	}
 	m := syncMessage{kind: syncComplete, epoch: p.epoch, id: r.meta.lastEpoch()}

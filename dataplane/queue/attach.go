@@ -20,7 +20,7 @@ func (p *Process) hello(n *node, h *protocol.Hello) {
 	if h.Session <= n.session {
 		return
 	}
-	n.paused = n.paused && n.owesHello // any other new session ends the node's pause, so a handover has to ask again
+	n.paused = false // a new session ends the node's pause, so a handover has to ask again
 	n.forgetInFlight()
 	if p.frozenBy != nil {
 		if p.frozenBy != n {

@@ -204,11 +204,10 @@ func (p *Process) prepareDelete(n *node, m *protocol.Call) {
 		p.reply(n, m.ID, protocol.ErrNotEmpty, count)
 	default:
 		p.frozenBy = n
-		r := &protocol.Reply{Header: n.head(), ID: m.ID, Messages: uint64(count), Consumers: uint64(p.consumers.count)}
-		if p.set.ReportsUnacked {
-			r.Unacked = uint64(len(p.unacked) + p.letters.count())
-		}
-		n.send(r)
+		n.send(&protocol.Reply{
+			Header: n.head(), ID: m.ID, Messages: uint64(count), Consumers: uint64(p.consumers.count),
+			Unacked: uint64(len(p.unacked) + p.letters.count()),
+		})
 	}
 }
 

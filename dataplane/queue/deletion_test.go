@@ -73,7 +73,7 @@ func TestCallOfAnEndedSessionIsDropped(t *testing.T) {
 
 func TestDeletionCountsOutstandingMessagesAndWaitingLetters(t *testing.T) {
 	r := rejectedLetter(t)
-	r.set(queue.Settings{DeadLetter: true, ReportsUnacked: true})
+	r.set(queue.Settings{DeadLetter: true})
 	r.proc.LettersParked(positions(r.letters[0]))
 	r.get("c", 1)
 	r.called(r.atts["b"].PrepareDelete(ch(1), false, false))

@@ -51,13 +51,7 @@ func (p *Process) pauseNodes() {
 		}
 		n.paused = true
 		n.receiptsOwed++
-		// Receipts is set once no node can run a version that lacks the message Pause. Otherwise the node is made to leave its session, and
-		// its next Hello serves as the receipt.
-		if p.set.Receipts {
-			n.send(&protocol.Pause{Header: n.head(), Returns: n.returnAcks})
-		} else {
-			n.askForHello()
-		}
+		n.send(&protocol.Pause{Header: n.head(), Returns: n.returnAcks})
 	}
 }
 
@@ -98,9 +92,7 @@ func (n *node) resume() {
 		return
 	}
 	n.paused = false
-	if n.owesHello {
-		n.open, n.attached = false, false // the node ignores everything after the Ready that askForHello sent
-	} else if n.set.Receipts && n.open {
+	if n.open {
 		n.receiptsOwed++
 		n.send(&protocol.Resume{Header: n.head()})
 	}

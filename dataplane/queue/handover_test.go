@@ -39,18 +39,6 @@ func (r *rig) completeMove(to string) {
 	r.run()
 }
 
-// withEachRelease runs a test with nodes that know protocol.Pause, and with nodes of the release before.
-func withEachRelease(t *testing.T, test func(*testing.T, *rig)) {
-	for name, older := range map[string]bool{"this release": false, "previous release": true} {
-		t.Run(name, func(t *testing.T) {
-			r := newRig(t, queue.Options{})
-			r.older = older
-			r.set(queue.Settings{})
-			test(t, r)
-		})
-	}
-}
-
 func (r *rig) wantMissing(all, atRisk []string) {
 	r.t.Helper()
 	gotAll, gotAtRisk := r.proc.MissingReceipts()
@@ -83,28 +71,26 @@ func TestMoveWaitsForDeliveriesUnderWay(t *testing.T) {
 		},
 	}
 	for name, take := range takers {
-		withEachRelease(t, func(t *testing.T, r *rig) {
-			t.Log(name)
-			r.pub("b", 1, "m")
-			r.stable()
-			r.want("b1 confirmed 1-1")
-			r.slow("c")
-			take(r)
-			r.wantHeld("")
-			r.proc.BeginHandover()
-			r.want()
-			r.wantMissing([]string{"c"}, []string{"c"})
-			r.arrive("c")
-			r.want("c1 m")
-			r.wantMissing(nil, nil)
-		})
+		r := newRig(t, queue.Options{})
+		t.Log(name)
+		r.pub("b", 1, "m")
+		r.stable()
+		r.want("b1 confirmed 1-1")
+		r.slow("c")
+		take(r)
+		r.wantHeld("")
+		r.proc.BeginHandover()
+		r.want()
+		r.wantMissing([]string{"c"}, []string{"c"})
+		r.arrive("c")
+		r.want("c1 m")
+		r.wantMissing(nil, nil)
 	}
 }
 
 // A move that waits for a slow node lets the others go on. The slow node gets nothing more, so the second round is short.
-func TestPostponedMove(t *testing.T) { withEachRelease(t, postponeMove) }
-
-func postponeMove(_ *testing.T, r *rig) {
+func TestPostponedMove(t *testing.T) {
+	r := newRig(t, queue.Options{})
 	r.consume("b", 1, origin.Consume{})
 	r.consume("c", 1, origin.Consume{NoAck: true})
 	r.slow("c")
@@ -135,17 +121,16 @@ func postponeMove(_ *testing.T, r *rig) {
 
 // A node of the previous release leaves its session when the request for its receipt arrives, and ignores what follows.
 func TestCancelledMoveDeliversNothingInVain(t *testing.T) {
-	withEachRelease(t, func(_ *testing.T, r *rig) {
-		r.consume("c", 1, origin.Consume{NoAck: true})
-		r.slow("c")
-		r.pub("a", 1, "m1")
-		r.proc.BeginHandover()
-		r.pub("a", 1, "m2")
-		r.proc.CancelHandover()
-		r.run()
-		r.arrive("c")
-		r.want("c1 m1", "c1 m2")
-	})
+	r := newRig(t, queue.Options{})
+	r.consume("c", 1, origin.Consume{NoAck: true})
+	r.slow("c")
+	r.pub("a", 1, "m1")
+	r.proc.BeginHandover()
+	r.pub("a", 1, "m2")
+	r.proc.CancelHandover()
+	r.run()
+	r.arrive("c")
+	r.want("c1 m1", "c1 m2")
 }
 
 func TestLateNodeGoesOnPublishing(t *testing.T) {
@@ -383,25 +368,24 @@ func TestEndsWithMove(t *testing.T) {
 
 // The leases end while the master reads a message, so that it begins its term again. The earlier delivery is still under way.
 func TestMoveWaitsForDeliveriesFromBeforeARestartedTerm(t *testing.T) {
-	withEachRelease(t, func(t *testing.T, r *rig) {
-		r.consume("c", 1, origin.Consume{NoAck: true})
-		r.slow("c")
-		r.pub("a", 1, "m1")
-		_, err := r.atts["a"].Publish(ch(1), message.Message{Body: []byte("m2")})
-		r.must(err)
-		for _, o := range r.atts["a"].Outputs() {
-			r.must(r.proc.Handle(nid("a"), o.Message))
-		}
-		_, _, err = r.proc.Flush(true, func() bool { return false })
-		r.must(err)
-		r.proc.BeginHandover()
-		r.run()
-		r.wantMissing([]string{"c"}, []string{"c"})
-		r.arrive("c")
-		r.wantMissing(nil, nil)
-		r.proc.CancelHandover()
-		r.want("c1 m1", "c1 m2")
-	})
+	r := newRig(t, queue.Options{})
+	r.consume("c", 1, origin.Consume{NoAck: true})
+	r.slow("c")
+	r.pub("a", 1, "m1")
+	_, err := r.atts["a"].Publish(ch(1), message.Message{Body: []byte("m2")})
+	r.must(err)
+	for _, o := range r.atts["a"].Outputs() {
+		r.must(r.proc.Handle(nid("a"), o.Message))
+	}
+	_, _, err = r.proc.Flush(true, func() bool { return false })
+	r.must(err)
+	r.proc.BeginHandover()
+	r.run()
+	r.wantMissing([]string{"c"}, []string{"c"})
+	r.arrive("c")
+	r.wantMissing(nil, nil)
+	r.proc.CancelHandover()
+	r.want("c1 m1", "c1 m2")
 }
 
 func TestHandoverMarksTheLettersOfAQueueWithRetries(t *testing.T) {

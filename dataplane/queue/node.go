@@ -28,7 +28,6 @@ type node struct {
 	// paused is set while a planned move withholds deliveries from the node. receiptsOwed counts its missing receipts.
 	paused       bool
 	receiptsOwed int
-	owesHello    bool // see askForHello
 
 	acks     deque.Deque[ackBatch] // the Acks that are not yet stable (on all disks), numbered from firstAck
 	firstAck uint64
@@ -61,7 +60,7 @@ func (n *node) send(m protocol.Message) {
 }
 
 // forgetInFlight is called when no message of the node's session is in flight any more, because all have arrived or are lost.
-func (n *node) forgetInFlight() { n.sent, n.receiptsOwed, n.owesHello = inFlightKinds{}, 0, false }
+func (n *node) forgetInFlight() { n.sent, n.receiptsOwed = inFlightKinds{}, 0 }
 
 // requestNewSession asks n to begin a new session, because messages that it sent in this one may have been dropped.
 func (n *node) requestNewSession() {
@@ -198,11 +197,4 @@ func (a *ackRef) unblock() {
 		a.node.releaseAcks()
 	}
 	a.ack = 0
-}
-
-// askForHello asks the node for its receipt during a planned move, while some node may still run version 0.7.0, which does not know the
-// message Pause. It makes the node leave its session, and the node's next Hello serves as its receipt.
-func (n *node) askForHello() {
-	n.owesHello = true
-	n.send(&protocol.Ready{Header: protocol.Header{Epoch: n.epoch}})
 }

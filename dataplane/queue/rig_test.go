@@ -18,7 +18,6 @@ import (
 // rig drives one queue process and the attachments of nodes a, b, c by hand: run carries messages until nothing moves.
 type rig struct {
 	doubt    bool // the last master may have delivered without telling anybody
-	older    bool // a node may run the previous release
 	narrow   bool // each batch of the master has only one message of a node
 	t        *testing.T
 	opt      queue.Options
@@ -269,7 +268,6 @@ func (r *rig) at(now clock.Even) {
 
 func (r *rig) set(s queue.Settings) {
 	r.t.Helper()
-	s.Receipts = !r.older
 	r.settings = s
 	r.proc.Configure(s)
 	r.run()

@@ -56,8 +56,6 @@ type Settings struct {
 	Expires Limit
 	// Held keeps the queue from expiring. The full Expires period begins when the hold ends.
 	Held Held
-	// ReportsUnacked is set once no node can run a version that lacks protocol.Reply.Unacked, so that the field may be sent.
-	ReportsUnacked bool
 	// Paused stops all deliveries to consumers, and a get finds the queue empty.
 	Paused bool
 	// PriorityTakesOver makes a consumer with a higher priority replace the single active consumer (turns.go).
@@ -75,10 +73,6 @@ type Settings struct {
 	// DeadLetter is set if the queue has a dead letter exchange. Rejected, expired and dropped messages are then output as Letters before
 	// they are removed.
 	DeadLetter bool
-	// DeathMarks has no effect. The field stays because it is part of the API that package declare offers to other programs.
-	DeathMarks bool
-	// Receipts is set if all nodes run a version that knows protocol.Pause.
-	Receipts bool
 	// KeepLetters is set for at-least-once dead-lettering (x-dead-letter-strategy), in which a dead letter stays in this queue until its
 	// targets accept it. Waiting dead letters then count towards the length limits.
 	KeepLetters bool

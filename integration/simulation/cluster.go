@@ -79,7 +79,6 @@ type Cluster struct {
 	log    *journal
 	all    sync.WaitGroup // every process that was ever started
 	far    *Cluster       // another one on the same network; nil: there is none
-	older  bool           // it has begun with an older version
 
 	began      time.Time
 	witness    witness

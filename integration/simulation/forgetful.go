@@ -59,9 +59,6 @@ func (n *Node) spoilEnd(rng *rand.Rand) {
 
 // badBlackout is a power failure of all nodes in which one disk forgets its last synced writes, or damages the very last.
 func badBlackout(n *Node, rng *rand.Rand) (mend func()) {
-	if n.c.older { // before its flag is enabled, a confirm may rest on one disk
-		return blackout(n, rng)
-	}
 	harm := func() { n.spoilEnd(rng) }
 	if rng.IntN(3) > 0 {
 		harm = n.remember(storeDir)

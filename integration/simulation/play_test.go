@@ -67,7 +67,7 @@ func emptyStage(t *testing.T, sc *Scenario) *stage {
 	case s.rots || sc.Nodes > 3 && sc.has(Destructive):
 		s.policies = s.policies[:2]
 	}
-	if sc.Kind == queuesKind && !sc.Older { // only these histories tell the check about every fault
+	if sc.Kind == queuesKind { // only these histories tell the check about every fault
 		s.secondDisks = c.checkSecondDisks()
 		s.h.observe = func(e Event) { s.secondDisks.follow(s.t, e) }
 	}
@@ -82,7 +82,7 @@ func newStage(t *testing.T, sc *Scenario) *stage {
 		for _, n := range c.Nodes {
 			n.features = olderFeatures
 		}
-		s.older, c.older = c.Nodes, true
+		s.older = c.Nodes
 	}
 	if sc.FarNodes > 0 {
 		c.addFar(sc.FarNodes)

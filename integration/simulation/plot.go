@@ -98,8 +98,8 @@ func (a *author) chooseClients(p plot) {
 	if p.kind == queuesKind {
 		a.Bystanders, a.Errands = allBystanders(), p.errands || p.only == "" && p.seed%8 == 7
 		a.Tenant = p.tenant || p.only == "" && p.seed%4 == 1
-		a.Altering = !a.Older && (p.altering || (p.only == "" && p.seed%8 == 3))
-		a.Undeleting = !a.Older && (p.undeleting || (p.only == "" && p.seed%8 == 5))
+		a.Altering = p.altering || (p.only == "" && p.seed%8 == 3)
+		a.Undeleting = p.undeleting || (p.only == "" && p.seed%8 == 5)
 		a.Sorting = p.sorting || p.only == "" && p.seed%4 == 2
 	}
 	if a.needsFar() {
@@ -122,9 +122,7 @@ func (a *author) chooseLoad(p plot) {
 	if rng.IntN(3) == 0 {
 		a.Routes = append(a.Routes, automatic.labels()...)
 	}
-	// An older version may lose messages under plain policies. A quarter of the histories begin with one, so two thirds
-	// of the others make half of all.
-	a.Plain = !a.Older && rng.IntN(3) > 0
+	a.Plain = rng.IntN(3) > 0
 	if a.Plain {
 		a.faults = append(a.faults, crashesInTurn, crashesInTurn)
 	}

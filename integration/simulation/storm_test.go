@@ -27,12 +27,10 @@ func (s *stage) weatherStorms(storms []Storm) {
 func (s *stage) storm(storm Storm) {
 	var mends, operated []func()
 	for _, strike := range storm.Strikes {
-		switch mend, traits := s.strike(strike), strike.fault().Traits; {
-		case traits&Operated != 0:
+		mend := s.strike(strike)
+		if strike.fault().Traits&Operated != 0 {
 			operated = append(operated, mend)
-		case traits&Corrupting != 0 && s.c.older:
-			mend() // before the newest flag, a confirm may rest on this disk alone after the next fault
-		default:
+		} else {
 			mends = append(mends, mend)
 		}
 		n := s.c.Nodes[strike.Node-1]

@@ -21,7 +21,7 @@ type Rejections struct {
 	// Discarded counts the rejected messages that were dropped because the queue had no dead letter exchange.
 	Discarded int64 `msgpack:"d"`
 	// Unanswered means that no consumer has rejected a message: all the messages came back without an answer, as when their consumers
-	// crash. It is false until the feature flag of version 0.8 (state.FeatureRelease8) is enabled.
+	// crash.
 	Unanswered bool `msgpack:"u,omitempty"`
 }
 

@@ -130,7 +130,7 @@ type Figures struct {
 	MessageStats Messages `json:"message_stats"`      // since the master began to run on its present node
 	Discarded    Discards `json:"messages_discarded"` // over the same period
 
-	// FailureRates is nil if the rates are unknown, as with a master before 0.7.0.
+	// FailureRates is nil if the rates are unknown.
 	FailureRates *FailureRates `json:"warren_failure_rates" msgpack:"fr"`
 
 	// Each of these describes an ongoing problem, and is nil otherwise (docs/reference/rules/vitals.md).
@@ -138,7 +138,7 @@ type Figures struct {
 	DroppedLetters *DroppedLetters `json:"-" msgpack:"dropped_letters"`
 	Overflow       *Overflow       `json:"-" msgpack:"overflow"`
 	// ReturnLoss predicts how many messages would be destroyed if the consumers requeued their deliveries. It is nil if no message is
-	// unacknowledged, or if the master's version does not report it.
+	// unacknowledged.
 	ReturnLoss *ReturnLoss `json:"-" msgpack:"return_loss"`
 	// LimitIncrease is by how much a switch to a standby cluster or a restore from a backup has raised the queue's length limits.
 	LimitIncrease LimitIncrease `json:"-" msgpack:"surplus"`
@@ -146,7 +146,7 @@ type Figures struct {
 	SyncStall *SyncStall `json:"-" msgpack:"sync_stall,omitempty"`
 	// ExcludedMirrors maps the node of each mirror that the master has removed from the ring to the reason, worded as a clause.
 	ExcludedMirrors map[string]string `json:"-" msgpack:"left_out"`
-	// EndsWithMove is set if moving the master would delete the queue; see EndsWithMoveText. A master before 0.7.0 does not report it.
+	// EndsWithMove is set if moving the master would delete the queue; see EndsWithMoveText.
 	EndsWithMove bool `json:"-" msgpack:"ends_with_move,omitempty"`
 	// MoveAbandoned says why the master gave up its last planned move and continues in the same epoch.
 	MoveAbandoned string `json:"-" msgpack:"move_abandoned,omitempty"`
@@ -163,7 +163,6 @@ type Figures struct {
 	// LostPositions are where lost messages stood in the queue, as far as that is known: "13-20, 33".
 	LostPositions string `json:"messages_lost_positions" msgpack:"lost_positions"`
 	// RoomReserved counts the lost messages that another copy may still give back, if a length limit would drop them from a full queue.
-	// It is 0 until the feature warren_0_8 is enabled.
 	RoomReserved uint64 `json:"-" msgpack:"room_reserved,omitempty"`
 
 	// MirrorLag is the number of the master's operations that the slowest mirror has not received yet. MirrorWindow is the fill level of
@@ -174,10 +173,9 @@ type Figures struct {
 	MirrorLagSeconds float64 `json:"mirror_lag_seconds"`
 
 	// SyncWaitsFor names what a synchronisation is waiting for, such as its turn or space on a mirror's disk. It is empty if it does not
-	// wait, and with a master before 0.8.0.
+	// wait.
 	SyncWaitsFor string `json:"sync_waits_for" msgpack:"sync_waits_for,omitempty"`
-	// SyncCancelled lists the nodes of the mirrors whose synchronisation an operator has cancelled. It is empty until the feature
-	// warren_0_8 is enabled.
+	// SyncCancelled lists the nodes of the mirrors whose synchronisation an operator has cancelled.
 	SyncCancelled []string `json:"-" msgpack:"sync_cancelled,omitempty"`
 
 	// The fields from here on describe the synchronisation in progress, if Syncing is set. The remaining work is an estimate.

@@ -28,7 +28,7 @@ func (p PID) String() string {
 	return fmt.Sprintf("<%s.%d.%d.%d>", p.Node, p.Creation, p.ID, p.Serial)
 }
 
-// Alarm is a resource that a node is short of. A node before 0.7.0 sends no Resource.
+// Alarm is a resource that a node is short of.
 type Alarm struct {
 	Node     string `json:"node"`
 	Text     string `json:"text"`

@@ -37,8 +37,7 @@ type ConsumerProgress struct {
 	// Poison counts the requeues of the oldest requeued message, as long as that message is in the queue. A high count points to a poison
 	// message, one that no consumer can process.
 	Poison RequeueStats `msgpack:"o"`
-	// PoisonEpoch and PoisonSeq identify that message by its epoch and its position in the queue. They are 0 if the message is not known,
-	// and until the feature flag of version 0.8 (state.FeatureRelease8) is enabled.
+	// PoisonEpoch and PoisonSeq identify that message by its epoch and its position in the queue. They are 0 if the message is not known.
 	PoisonEpoch uint64 `msgpack:"oe"`
 	PoisonSeq   uint64 `msgpack:"os"`
 	// Retries counts the repeated requeues after which a message had to wait for a retry, since a client last finished a message or the

@@ -26,7 +26,7 @@ const (
 
 // GiveBackMark flags a channel of the node itself, which publishes quarantined messages again: messages that a returning copy held, and
 // that the queue had continued without. Its connection number is 0 and its channel number is a small count, so this bit is free there,
-// although it is not among the highest eight. It is used only once the feature flag warren_0_8 shows that all nodes know it.
+// although it is not among the highest eight.
 const GiveBackMark = 1 << 55
 
 // RestoreMarks are the flags of a restore's extra origins.

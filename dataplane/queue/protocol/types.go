@@ -45,7 +45,6 @@ const (
 	KindConfirm
 	KindReply
 	KindCancelled
-	// The following kinds are sent only once the feature flag warren_0_8 is enabled, which shows that all nodes run version 0.8 or later.
 	KindPause
 	KindResume
 	KindReceipt
@@ -339,7 +338,7 @@ type Reply struct {
 	Rank     ConsumerRank
 
 	// Unacked is, for OpPrepareDelete, how many messages will be deleted besides Messages, because clients or operators hold them, or they
-	// wait as dead letters. It is written only if it is not 0, and is set only once all nodes run version 0.8 (state.FeatureRelease8).
+	// wait as dead letters. It is written only if it is not 0.
 	Unacked uint64
 }
 

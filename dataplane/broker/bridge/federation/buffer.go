@@ -153,10 +153,7 @@ func (l *link) chooseBuffer(ctx context.Context, names []string) (*buffer, error
 // that for a queue of another type, and for an existing queue without mirrors, which the link then uses as it is.
 func (l *link) declareBuffer(name string) error {
 	d := door.QueueDeclare{Name: name, Durable: true, Arguments: l.Upstream.QueueArgs}
-	// Buffers get mirrors only once every node runs version 0.8 or later (FeatureRelease8).
-	var mirrors bool // a node of 0.7.0 would replace a mirrored buffer when it takes the link over
-	l.View(func(s *state.State) { mirrors = s.FeatureEnabled(state.FeatureRelease8) })
-	if mirrors && l.up.MayMirror() && d.Arguments[state.ArgQueueType] != "quorum" {
+	if l.up.MayMirror() && d.Arguments[state.ArgQueueType] != "quorum" {
 		mirrored := d
 		mirrored.Arguments = maps.Clone(d.Arguments)
 		mirrored.Arguments[state.ArgMirrored] = true

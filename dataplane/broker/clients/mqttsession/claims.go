@@ -124,13 +124,7 @@ func (d *Device) beginEvictions(ctx context.Context) (begun bool, err error) {
 // evictAt ends the older connections at one node. The permission to end those of another user is checked only if there are any, because
 // the check may have to ask a login service.
 func (d *Device) evictAt(node protocol.NodeID) (lastEnded time.Time, err error) {
-	q := claimQuestion{Identity: d.id, Stamp: d.stamp}
-	d.service.cfg.Node.View(func(st *state.State) {
-		// Older nodes do not know User. Without that field, the request closes the older connections of any user.
-		if st.FeatureEnabled(state.FeatureRelease8) {
-			q.User = d.user
-		}
-	})
+	q := claimQuestion{Identity: d.id, Stamp: d.stamp, User: d.user}
 	lastEnded, foreign, err := d.askUntilEnded(node, q)
 	if err != nil || !foreign {
 		return lastEnded, err

@@ -13,8 +13,6 @@
 //     released message is leaving until all its target queues have it.
 //   - A table's master is the copy that serves requests. Its answers are current only while it holds its leases, the other copies' promises
 //     not to take over.
-//   - state.FeatureRelease8 is the feature flag that is enabled only when all nodes run release 0.8 or later. Calls and fields that older
-//     nodes do not know are used only then.
 //
 // Lock order: the locks of queueproxy, a hub's, the protocol's, Device.mu, Service.mu, a writer's.
 package mqttsession

@@ -36,8 +36,8 @@ type claimQuestion struct {
 	Identity identity `msgpack:"i"`
 	Stamp    stamp    `msgpack:"s"`
 	Applied  uint64   `msgpack:"a"` // the Raft index that the asking node has applied
-	// User (state.FeatureRelease8) is the ownerName of the new connection's user. If it is set, the request closes no connection of another
-	// user, unless Displaces says that the user has the permissions for that.
+	// User is the ownerName of the new connection's user. The request closes no connection of another user,
+	// unless Displaces says that the user has the permissions for that.
 	User      string `msgpack:"u,omitempty"`
 	Displaces bool   `msgpack:"d,omitempty"`
 }
@@ -99,7 +99,7 @@ func Register(handle func(method string, h link.CallHandler), present func() *Se
 func (s *Service) answerClaim(ctx context.Context, q claimQuestion) (a claimAnswer) {
 	s.mergeRemoteClock(q.Stamp.Clock, q.Applied)
 	older, newer := s.connectionsAround(q.Identity, q.Stamp)
-	isForeign := func(d *Device) bool { return q.User != "" && d.user != q.User }
+	isForeign := func(d *Device) bool { return d.user != q.User }
 	// Another user's newer claim may still be refused, so it does not count yet. If it is accepted, its own request closes the connection
 	// that asks here.
 	a.Newer = slices.ContainsFunc(newer, func(d *Device) bool { return !isForeign(d) || d.admitted.Load() })

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// callAwaitRetained (state.FeatureRelease8) calls session.Service.AwaitRetained on another node.
+	// callAwaitRetained calls session.Service.AwaitRetained on another node.
 	callAwaitRetained = "devices.await_retained"
 	// retainedWait limits that wait, which would never end while the table has no master.
 	retainedWait = 5 * time.Second
@@ -40,11 +40,9 @@ func (d *Device) AwaitRetained(ctx context.Context) {
 
 // awaitRetained asks all nodes at once, and waits for their answers.
 func (s *Service) awaitRetained(ctx context.Context, vhost string) {
-	var othersKnow bool // all nodes know callAwaitRetained
-	s.cfg.Node.View(func(st *state.State) { othersKnow = st.FeatureEnabled(state.FeatureRelease8) })
 	var calls sync.WaitGroup
 	for _, n := range s.upNodes() {
-		if !othersKnow || n.Witness || n.Name == s.cfg.Self.Name || s.cfg.Links.Silent(n.Name) {
+		if n.Witness || n.Name == s.cfg.Self.Name || s.cfg.Links.Silent(n.Name) {
 			continue
 		}
 		calls.Go(func() {

@@ -105,7 +105,7 @@ func (s *Service) deleteQueue(ctx context.Context, c *queueproxy.Channel, q *sta
 		return 0, false, door.Errorf(door.PreconditionFailed,
 			"queue '%s' in vhost '%s' is down: cannot check whether it is empty", q.Name, q.Vhost)
 	}
-	end, removal := state.DeleteQueue{Owner: d.owner, Permanent: d.Permanent}, queueDeletion(q, d.By, s.countOf(contents, prepared))
+	end, removal := state.DeleteQueue{Owner: d.owner, Permanent: d.Permanent}, queueDeletion(q, d.By, countOf(contents, prepared))
 	if s.cfg.DeletionRecord != nil && q.CanBeUndeleted() && d.mayBeMistake(removal.Count) {
 		end.Keep = s.cfg.DeletionRecord(&removal)
 	}
@@ -126,7 +126,7 @@ func (s *Service) DeleteExpired(ctx context.Context, q *state.Queue) (messages u
 	err = s.proposeDeletion(ctx, c, q, state.DeleteQueue{Expired: true}, true)
 	if err == nil {
 		s.cfg.Removals.Record(removals.Removal{
-			Kind: removals.QueueExpired, VHost: q.Vhost, Queue: q.Name, By: removals.Broker, Count: s.countOf(contents, true),
+			Kind: removals.QueueExpired, VHost: q.Vhost, Queue: q.Name, By: removals.Broker, Count: countOf(contents, true),
 		})
 	}
 	return contents.Ready, deletionRefusal(err)
@@ -184,7 +184,7 @@ func (c *topology) deleteExchange(ctx context.Context, cmd *state.DeleteExchange
 	if err != nil && uncounted == nil {
 		c.queues.AbortDelete(at)
 	}
-	removal := queueDeletion(own, c.sess.actor(), s.countOf(contents, uncounted == nil))
+	removal := queueDeletion(own, c.sess.actor(), countOf(contents, uncounted == nil))
 	removal.Detail = "its exchange was deleted"
 	s.cfg.Removals.RecordOutcome(removal, err)
 	return err
@@ -194,12 +194,7 @@ func queueDeletion(q *state.Queue, by removals.Actor, count removals.Count) remo
 	return removals.Removal{Kind: removals.QueueDeleted, VHost: q.Vhost, Queue: q.Name, By: by, Count: count}
 }
 
-// countOf returns how many messages go with a queue. answered says whether the queue's master has reported its contents. Masters report
-// unacknowledged messages only once all nodes run release 0.8, so until then the count of a queue with consumers is incomplete.
-func (s *Service) countOf(contents queueproxy.Contents, answered bool) removals.Count {
-	count := removals.Count{Messages: contents.Ready + contents.Unacked, Incomplete: !answered}
-	if contents.Consumers > 0 { // a master reports the messages that its consumers hold only with the feature flag
-		s.cfg.Node.View(func(st *state.State) { count.Incomplete = !st.FeatureEnabled(state.FeatureRelease8) })
-	}
-	return count
+// countOf returns how many messages go with a queue. answered says whether the queue's master has reported its contents.
+func countOf(contents queueproxy.Contents, answered bool) removals.Count {
+	return removals.Count{Messages: contents.Ready + contents.Unacked, Incomplete: !answered}
 }

@@ -180,15 +180,12 @@ func deadLetterRoutes(s *state.State, before, after *state.Queue) (had, has bool
 	return len(was.Risks()) == 0, len(now.Risks()) == 0 && (len(now.Losses) == 0 || len(was.Losses) > 0)
 }
 
-// obstacleInCluster refuses an alteration for which the cluster is not ready. Nodes before release 0.8 do not know the command, so the
-// feature flag of that release must be enabled.
+// obstacleInCluster refuses an alteration for which the cluster is not ready.
 func obstacleInCluster(s *state.State, q *state.Queue, cmd *state.AlterQueue) error {
 	away, moving := protected.MessageLocation(s, q.Vhost)
 	switch _, exists := s.QueueByID(q.ID); {
 	case !exists:
 		return errors.New("it has been deleted")
-	case !s.FeatureEnabled(state.FeatureRelease8):
-		return fmt.Errorf("the feature flag %s is off; upgrade all nodes, and run 'rabbitmqctl enable_feature_flag all'", state.FeatureRelease8)
 	case away || moving:
 		return errors.New("its virtual host is being migrated; see 'warren adopt status'")
 	case protected.Read(s).Of(q) != queue.NotHeld && !cmd.To.Equal(q.Declaration()):

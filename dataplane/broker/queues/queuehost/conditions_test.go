@@ -214,20 +214,7 @@ func TestSuspendedMasterStaysMasterUntilItIsDeposed(t *testing.T) {
 	})
 }
 
-func TestQuarantinedMessagesAreGivenBackOnceWhenTheFlagIsEnabled(t *testing.T) {
-	var calls atomic.Int32
-	inWorld(t, 1, func(t *testing.T, w *world) {
-		h := w.nodes[0].host
-		h.featureRelease8Enabled.Store(false)
-		h.FollowFlags(state.New())
-		wantEqual(t, "calls without the flag", calls.Load(), 0)
-		w.View(h.FollowFlags)
-		w.View(h.FollowFlags)
-		wantEqual(t, "calls", calls.Load(), 1)
-	}, func(c *Config) { c.GiveBack = func() { calls.Add(1) } })
-}
-
-func TestPoisonMessageIsNamedOnlyWithTheFlag(t *testing.T) {
+func TestPoisonMessageIsNamed(t *testing.T) {
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		a := w.nodes[0]
 		q := w.declare(a, "q")
@@ -236,10 +223,7 @@ func TestPoisonMessageIsNamedOnlyWithTheFlag(t *testing.T) {
 		synctest.Wait()
 		id := a.deliveries(q)[0].ID
 		a.attachment(q).do(func(core *origin.Attachment) { core.Requeue(channel, []uint64{id}) })
-		for want, enabled := range []bool{false, true} {
-			a.host.featureRelease8Enabled.Store(enabled)
-			wantEqual(t, "position", w.figures(q).ConsumerProgress.PoisonSeq, uint64(want))
-		}
+		wantEqual(t, "position", w.figures(q).ConsumerProgress.PoisonSeq, 1)
 	})
 }
 

@@ -31,8 +31,6 @@
 //     such a copy that keeps its place in the queue until those messages have returned.
 //   - A stand-in is a mirror in place of one that is away. A queue can spare a mirror if it has enough synchronised copies without it.
 //   - A copy is busy if clients have used its queue lately. Busy copies go first when many queues fail over or move at once.
-//   - Release 8 is the feature flag state.FeatureRelease8, which is enabled only when all nodes run release 0.8 or later. Until then a copy
-//     sends and records nothing that an older node would not understand.
 //   - A clock.Even is a reading of the cluster's shared time, in milliseconds, which setting a clock does not move. Host.uptime is the
 //     local monotonic clock of the timeouts.
 //

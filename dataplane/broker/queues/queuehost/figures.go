@@ -13,8 +13,7 @@ import (
 )
 
 // This file collects the statistics (figures) of the queues whose masters are on this node, for operators' listings, the HTTP API and the
-// metrics. The holdings are the unsettled messages of each consumer. Some fields stay empty until the feature flag of release 0.8 is
-// enabled.
+// metrics. The holdings are the unsettled messages of each consumer.
 
 // Figures are a queue's statistics. figuresTimeout is how long a node waits for the figures of all its queues together. So a queue that
 // hangs on its disk delays a listing by no more than that, and only its own figures are missing. figuresCallTimeout is how long another
@@ -186,7 +185,6 @@ func (c *queueCopy) figures() info.Figures {
 	}
 	if r := f.Rejections; r != nil {
 		r.Since = c.calendar().Real(c.now.Add(-r.First))
-		r.Unanswered = r.Unanswered && c.host.featureRelease8Enabled.Load()
 	}
 	if c.letters.out != nil {
 		c.letters.out.AddLosses(&f.Discarded)
@@ -206,18 +204,13 @@ func (c *queueCopy) figures() info.Figures {
 	if f.Messages > 0 {
 		f.ConsumerProgress = c.process.ConsumerProgress()
 	}
-	if f.ConsumerProgress != nil && !c.host.featureRelease8Enabled.Load() {
-		f.ConsumerProgress.PoisonEpoch, f.ConsumerProgress.PoisonSeq = 0, 0
-	}
 	c.describeOldest(&f, stats.FirstSeq)
 	f.Lost, f.LostMore = c.replica.Losses()
 	// Messages that a returning copy offered too late count as lost, although they may never have been confirmed.
 	f.InDoubt = c.q.LateMessages()
 	f.Lost += f.InDoubt
 	f.LostPositions = c.replica.LostPositions()
-	if c.host.featureRelease8Enabled.Load() {
-		f.RoomReserved = uint64(c.process.RoomReserved())
-	}
+	f.RoomReserved = uint64(c.process.RoomReserved())
 	if last, received, _, ok := c.replica.Progress(); ok {
 		f.MirrorLag, f.MirrorLagSeconds = last-min(last, received), c.stall.lag.Behind().Seconds()
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"warren/dataplane/base/logs/logcategory"
@@ -26,27 +25,26 @@ import (
 // of the metadata, such as NodeChanged and QueueChanged, must be called from one goroutine, in the order of the Raft log. The other methods
 // may be called from any goroutine.
 type Host struct {
-	cfg                    Config
-	ctx                    context.Context
-	tasks                  tasks.Group
-	grants                 *grants                     // asks whether the leases given to nodes that are down have expired
-	wakeTimers             *tasks.Schedule[*queueCopy] // the times at which copies are to be woken
-	scheduler              *scheduler.Scheduler
-	syncParts              syncParts       // reassembles synchronisation messages from frames
-	expired                expiredLeases   // wakes the masters that lacked a lease
-	watch                  watch           // the masters that wait for their rings
-	probes                 probes          // finds silent and slow mirrors
-	offers                 offers          // tells masters of copies that wait to enter their views
-	recoveries             recoveries      // chooses which copy continues a queue that is down
-	suspects               suspects        // the nodes whose mirrors have slowed or stalled a queue
-	lanes                  lanes           // keeps urgent proposals apart from those of idle queues
-	clearanceWaits         clearances      // finds out when a promoted master may act
-	usage                  usage           // sums the masters' footprints, for quotas
-	arguments              arguments       // caches the queue arguments that were decoded last
-	backgroundProposals    tasks.WorkQueue // runs the copies' background proposals, a limited number at a time
-	closings               tasks.WorkQueue // closes the stores of kept copies
-	createdAt              time.Time
-	featureRelease8Enabled atomic.Bool // state.FeatureRelease8 is enabled; see FollowFlags
+	cfg                 Config
+	ctx                 context.Context
+	tasks               tasks.Group
+	grants              *grants                     // asks whether the leases given to nodes that are down have expired
+	wakeTimers          *tasks.Schedule[*queueCopy] // the times at which copies are to be woken
+	scheduler           *scheduler.Scheduler
+	syncParts           syncParts       // reassembles synchronisation messages from frames
+	expired             expiredLeases   // wakes the masters that lacked a lease
+	watch               watch           // the masters that wait for their rings
+	probes              probes          // finds silent and slow mirrors
+	offers              offers          // tells masters of copies that wait to enter their views
+	recoveries          recoveries      // chooses which copy continues a queue that is down
+	suspects            suspects        // the nodes whose mirrors have slowed or stalled a queue
+	lanes               lanes           // keeps urgent proposals apart from those of idle queues
+	clearanceWaits      clearances      // finds out when a promoted master may act
+	usage               usage           // sums the masters' footprints, for quotas
+	arguments           arguments       // caches the queue arguments that were decoded last
+	backgroundProposals tasks.WorkQueue // runs the copies' background proposals, a limited number at a time
+	closings            tasks.WorkQueue // closes the stores of kept copies
+	createdAt           time.Time
 
 	mu     rwlock.Mutex
 	ended  bool // Close was called, so no more copies are made
@@ -201,16 +199,6 @@ func (h *Host) SetHolds(set protected.Set) {
 	h.holds = set
 	h.mu.Unlock()
 	h.cfg.Rings.Announce(evSettings{})
-}
-
-// FollowFlags notifies the copies when the feature flag of release 0.8 is enabled, so that they begin to use what that release adds.
-func (h *Host) FollowFlags(s *state.State) {
-	if s.FeatureEnabled(state.FeatureRelease8) && !h.featureRelease8Enabled.Swap(true) {
-		h.cfg.Rings.Announce(evSettings{})
-		if h.cfg.GiveBack != nil {
-			h.cfg.GiveBack() // Messages that were quarantined before the flag was enabled can return now.
-		}
-	}
 }
 
 // QueueChanged brings this node's copy of a queue in line with the queue's record in the metadata. It creates the copy if the record lists

@@ -26,7 +26,6 @@ func TestMastersLeaveALossyNodeForSoundLinksOnly(t *testing.T) {
 		w.SetPolicy("^q$", `{"ha-mode":"all"}`)
 		q := w.declare(a, "q")
 		w.synced(q, 3)
-		w.View(a.host.FollowFlags)
 		time.Sleep(time.Minute)
 		if trials.Load() > 0 {
 			t.Error("a node with sound links has asked for trials")
@@ -61,7 +60,6 @@ func TestSoundNodesShareTheMastersAlthoughOneAnswersLate(t *testing.T) {
 		first, second := w.declare(a, "q1"), w.declare(a, "q2")
 		w.synced(first, 3)
 		w.synced(second, 3)
-		w.View(a.host.FollowFlags)
 		lossy.Store(true)
 		time.Sleep(lossyRound)
 		w.wantMaster(first, w.nodes[1])

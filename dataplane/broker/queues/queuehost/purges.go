@@ -10,9 +10,9 @@ import (
 // RecordPurge implements queue.PurgeRecorder. A copy that is away during a purge still has the purged messages, and could later give them
 // back as messages that the queue has lost. If such a copy may exist, RecordPurge has the purge noted in the queue's record, so that those
 // messages stay purged. It then returns a number for the purge, which the queue process gets back through PurgeRecorded once the note is
-// committed. It returns 0 if no note is needed, or if some nodes may not know the command yet.
+// committed. It returns 0 if no note is needed.
 func (c *queueCopy) RecordPurge() (number uint64) {
-	if !c.host.featureRelease8Enabled.Load() || !c.q.MayGetMessagesBack() {
+	if !c.q.MayGetMessagesBack() {
 		return 0
 	}
 	c.purges++

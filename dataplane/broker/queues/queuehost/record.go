@@ -43,8 +43,6 @@ func (c *queueCopy) configure() {
 	}
 	c.letters.to = settings.DeadLetters
 	settings.CountDeliveries = settings.Retry.Attempts != nil || c.q.DeclaredType().ByMajority()
-	settings.Receipts = c.host.featureRelease8Enabled.Load() // all nodes know protocol.Pause
-	settings.ReportsUnacked = c.host.featureRelease8Enabled.Load()
 	settings.Reserve, settings.Paused = len(c.q.Reserve) > 0, c.q.Paused
 	settings.Dismissible = c.reserveIsDismissible()
 	// While an adoption moves all of the queue's messages away, neither a pause nor a delayed retry may hold them back.
@@ -110,7 +108,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	// MissedPreviousEpoch is set unless this copy followed the previous epoch's master until the queue went down.
 	a.Sync, a.MissedPreviousEpoch = c.syncing.policy(q), c.followedToEndEpoch+1 != q.Epoch
 	// With TwoDisks, a persistent message is confirmed only when a mirror has it too, as long as some node can take a mirror (second.go).
-	a.TwoDisks = q.ConfirmsOnTwoDisks() && c.host.featureRelease8Enabled.Load()
+	a.TwoDisks = q.ConfirmsOnTwoDisks()
 	a.Predecessor = c.predecessor
 	a.Late, _ = q.LateCopy(self.Name)
 	c.reconsiderSecondCopy()
@@ -146,7 +144,7 @@ func (c *queueCopy) leave() error {
 	// A late copy is one that was away when its queue went on, and may have confirmed messages that the queue lacks.
 	late, isLate := c.q.LateCopy(c.host.cfg.Self.Name)
 	mayHoldLost := c.salvage || isLate || (c.replica != nil && c.replica.MayHoldLostMessages())
-	if mayHoldLost && c.q.KeepsHolders() && c.host.featureRelease8Enabled.Load() {
+	if mayHoldLost && c.q.KeepsHolders() {
 		if asked, err := c.askForReadmission(); asked || err != nil {
 			return err
 		}
@@ -255,7 +253,7 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 		Queue:    c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
 		Durable: c.q.Durable, Log: c.q.Type == state.Stream,
 		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c}, Gate: &c.transfers, MayFill: c.transfers.mayFill,
-		FeatureRelease8Enabled: c.host.featureRelease8Enabled.Load, Limits: &c.host.cfg.MirrorLimits,
+		Limits: &c.host.cfg.MirrorLimits,
 	})
 }
 

@@ -24,24 +24,24 @@ func (p unanswered) Call(ctx context.Context, node, method string, body []byte) 
 	return p.Peers.Call(ctx, node, method, body)
 }
 
-// A copy has lost its place while its node was away. Before warren_0_8, its messages are set aside unless the queue is known to be whole.
+// A copy has lost its place while its node was away. It joins its queue once more, unless the queue is known to be whole.
 func TestStaleCopyIsDropped(t *testing.T) {
 	for name, c := range map[string]struct {
-		meanwhile func(*world)
-		within    time.Duration
-		setAside  int
+		meanwhile  func(*world)
+		within     time.Duration
+		readmitted bool
 	}{
-		"the queue is whole": {func(*world) {}, 2 * stalePause, 0},
-		"the queue is down":  {func(w *world) { w.kill(w.nodes[0]) }, 2 * stalePause, 7},
+		"the queue is whole": {func(*world) {}, 2 * stalePause, false},
+		"the queue is down":  {func(w *world) { w.kill(w.nodes[0]) }, 2 * stalePause, true},
 		"the queue has lost a message": {func(w *world) {
 			w.kill(w.nodes[0])
 			w.nodes[0].rot()
 			w.restart(0)
 			time.Sleep(5 * time.Second)
-		}, 2 * stalePause, 7},
+		}, 2 * stalePause, true},
 		"the master does not answer": {func(w *world) {
 			w.configure = append(w.configure, func(c *Config) { c.Peers = unanswered{c.Peers, callQueues} })
-		}, (staleAttempts + 1) * stalePause, 7},
+		}, (staleAttempts + 1) * stalePause, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 2, func(t *testing.T, w *world) {
@@ -54,11 +54,11 @@ func TestStaleCopyIsDropped(t *testing.T) {
 				w.SetPolicy("^q$", `{"max-length":100}`)
 				time.Sleep(5 * time.Second)
 				c.meanwhile(w)
-				w.before8 = true
 				b := w.restart(1)
 				time.Sleep(c.within)
-				if left := b.store.IDs(); len(left) > 0 || b.quarantined() != c.setAside {
-					t.Errorf("b keeps the copies %v, and has set %d messages aside, want %d", left, b.quarantined(), c.setAside)
+				wantEqual(t, "readmitted", proposed[*state.ReadmitCopy](w) > 0, c.readmitted)
+				if left := b.store.IDs(); !c.readmitted && len(left)+b.quarantined() > 0 {
+					t.Errorf("b keeps the copies %v, and has set %d messages aside", left, b.quarantined())
 				}
 			})
 		})

@@ -170,9 +170,7 @@ func (s *syncing) figures(f *info.Figures) {
 	if now.NoRoom != "" {
 		f.SyncWaitsFor = "room on the disk of " + now.NoRoom
 	}
-	if s.c.host.featureRelease8Enabled.Load() {
-		f.SyncCancelled = now.Cancelled
-	}
+	f.SyncCancelled = now.Cancelled
 	p, ok := s.c.replica.Syncing()
 	if !ok {
 		return

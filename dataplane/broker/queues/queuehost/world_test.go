@@ -32,7 +32,6 @@ type world struct {
 	*brokertest.Metadata
 	t         *testing.T
 	net       brokertest.Network
-	before8   bool            // the nodes that start from now on do not know that warren_0_8 is enabled
 	configure []func(*Config) // of the nodes that start from now on
 
 	undeletions atomic.Uint64 // of the one queue that a test undeletes
@@ -210,7 +209,6 @@ func (w *world) newNode(id protocol.NodeID, disk *disk) *node {
 		change(&cfg)
 	}
 	n.host = New(ctx, cfg)
-	n.host.featureRelease8Enabled.Store(!w.before8)
 	Server{Links: links, Leases: n, Log: log, Host: func() *Host { return n.host }}.Register()
 	links.Watch(watcher{n})
 	var known []state.Change

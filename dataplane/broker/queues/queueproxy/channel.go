@@ -352,8 +352,7 @@ func (c *Channel) Depth(ctx context.Context, p *Proxy) (messages, consumers uint
 	return r.Messages, r.Consumers, nil
 }
 
-// Contents is what a queue holds when it is prepared for its deletion. Masters report Unacked only once all nodes run release 0.8
-// (state.FeatureRelease8). Until then it is 0.
+// Contents is what a queue holds when it is prepared for its deletion.
 type Contents struct{ Ready, Unacked, Consumers uint64 }
 
 // PrepareDelete checks the conditions of a deletion, and returns what will go with the queue. If it

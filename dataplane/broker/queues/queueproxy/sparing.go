@@ -7,7 +7,7 @@ import (
 
 // NewGiveBackChannel makes an internal channel that publishes quarantined messages back to their queue. A full queue refuses these
 // messages. Otherwise the queue flags them as redelivered, since a consumer may have had them before. The marks in the channel's number
-// tell the master so, and all nodes must run release 0.8 (state.FeatureRelease8) to understand them.
+// tell the master so.
 func (t *Table) NewGiveBackChannel(to Receiver) *Channel {
 	return t.NewChannel(origin.Channel{Channel: t.lastInternalChannel.Add(1) | protocol.ResendMark | protocol.GiveBackMark}, to)
 }

@@ -73,7 +73,7 @@ func (s *Salvager) queueThatMayLack(set *store.QuarantineSet) (*state.Queue, boo
 	return q, exists && !state.IsHistoryQueue(q.Name)
 }
 
-// IsAutoGivenBack reports whether the node gives a set back without an operator, now or as soon as the feature flag is enabled.
+// IsAutoGivenBack reports whether the node gives a set back without an operator.
 func (s *Salvager) IsAutoGivenBack(set *store.QuarantineSet) bool {
 	q, exists := s.queueThatMayLack(set)
 	if set.GiveBack == nil || !exists {
@@ -118,8 +118,8 @@ func (s *Salvager) giveBack(ctx context.Context, set *store.QuarantineSet) error
 			return err
 		}
 	}
-	// GivesBack says that the feature flag is enabled. Of a damaged set, the readable messages have been given back already.
-	if !up.GivesBack || !s.IsAutoGivenBack(set) || s.damaged[set.Name] {
+	// Of a damaged set, the readable messages have been given back already.
+	if !s.IsAutoGivenBack(set) || s.damaged[set.Name] {
 		return nil
 	}
 	if err := s.checkQueueAccepts(ctx, q); err != nil {

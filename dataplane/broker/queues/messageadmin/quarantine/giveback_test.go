@@ -48,7 +48,6 @@ func (r *rig) wantLeft(id uint64, sets int, inDoubt uint64) {
 func TestOverlappingSetsComeBackOnce(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		r := newRig(t)
-		r.up.GivesBack = true
 		id := r.declare("orders")
 		r.owe(id, 1, batchCount+3)
 		r.owe(id, 1, batchCount+5)
@@ -64,7 +63,6 @@ func TestOverlappingSetsComeBackOnce(t *testing.T) {
 func TestPurgedMessagesAreNotGivenBack(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		r := newRig(t)
-		r.up.GivesBack = true
 		id := r.declare("orders")
 		r.owe(id, 1, 5)
 		r.meta.Must(&state.NotePurge{Queue: id, Purge: state.Purge{Epoch: 1, Next: 4}})
@@ -79,7 +77,6 @@ func TestPurgedMessagesAreNotGivenBack(t *testing.T) {
 func TestOwedSetWaitsForRoom(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		r := newRig(t)
-		r.up.GivesBack = true
 		id := r.declare("orders")
 		var limit atomic.Int64
 		limit.Store(2)
@@ -99,20 +96,11 @@ func TestOwedSetWaitsForRoom(t *testing.T) {
 	})
 }
 
-func TestOwedSetWaitsForTheFeatureFlag(t *testing.T) {
-	brokertest.Run(t, func(t *testing.T) {
-		r := newRig(t)
-		id := r.declare("orders")
-		r.owe(id, 1, 5)
-		r.run()
-		r.wantLeft(id, 1, 5)
-	})
-}
-
 func TestOnlySetsThatNoQueueNeedsExpire(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		r := newRig(t)
 		id := r.declare("orders")
+		r.cfg.Room = func(context.Context, *state.Queue) (*selection.Room, error) { return &selection.Room{}, nil } // the queue stays full
 		r.owe(id, 1, 1)
 		r.setAside(id, ofOrders, 2)
 		r.setAside(id, store.Label{VHost: "/", Name: "orders", Why: mirror.WhyUnconfirmed}, 3)
@@ -153,7 +141,6 @@ func TestOnlyOwedSetsOfExistingQueuesGoBack(t *testing.T) {
 func TestSetOfAHistoryIsNotOwed(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		r := newRig(t)
-		r.up.GivesBack = true
 		label := ofOrders
 		label.Name, label.GiveBack = state.HistoryQueue("news"), &store.GiveBackInfo{Since: 9, Messages: 2}
 		id := r.declare(label.Name)

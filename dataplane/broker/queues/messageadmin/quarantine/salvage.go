@@ -65,8 +65,6 @@ type Incarnation struct {
 	Number  uint64
 	Routes  *routing.Table
 	Proxies *queueproxy.Table
-	// GivesBack says that the feature flag of release 0.8 is enabled. Without the flag, owed sets wait for an operator.
-	GivesBack bool
 }
 
 // Store has the sets; see store.Store.

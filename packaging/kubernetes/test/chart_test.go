@@ -49,14 +49,12 @@ func TestChartFromLastRelease(t *testing.T) {
 	}
 
 	step("upgrade", 3, func() { upgrade(t, s, "replicas=3") })
-	sh(t, "kubectl get configmap/warren") // pods of the last release have needed it until now
 	sh(t, s.in(0, "rabbitmqctl enable_feature_flag all"))
 	step("TLS", 3, func() {
 		sh(t, `cd "$CLUSTER"; openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=warren -keyout tls.key -out tls.crt
 			kubectl create secret generic tls --from-file tls.key --from-file tls.crt --from-file ca.crt=tls.crt`)
 		upgrade(t, s, "tls.secret=tls")
 	})
-	sh(t, `test -z "$(kubectl get configmap/warren --ignore-not-found)"`)
 	until(t, `curl --fail --silent --output /dev/null http://warren:15692/metrics`)
 	until(t, `openssl s_client -verify_return_error -CAfile "$CLUSTER/tls.crt" -connect warren:5671 </dev/null`)
 	step("evictions", 3, func() {

@@ -94,6 +94,10 @@ func loadOrCreateCookie(s *launch.Config, env Env) error {
 	} else {
 		s.Cookie, err = locate.EnsureCookie(s.CookieFile)
 	}
+	if about, _ := os.Stat(s.CookieFile); about != nil && about.Mode().Perm()&0o007 != 0 && err == nil { // see locate.IgnoresModes
+		s.Log.Warn("the file system ignores modes, so every user of this host can read the cookie; "+
+			"to prevent that, mount the share with the node's uid, file_mode=0600 and dir_mode=0700", "file", s.CookieFile)
+	}
 	// The mark cannot be dropped, because the other nodes of a running cluster may have it in their cookies too.
 	if !bytes.Equal(textfile.Decode(s.Cookie), s.Cookie) {
 		s.Log.Warn("the cookie has a byte order mark, which counts as part of it; nodes and tools need a copy of this very file",

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/google/renameio/v2"
 
@@ -36,14 +37,14 @@ func (e *CookieError) Error() string { return fmt.Sprintf("cookie file %s: %v", 
 func (e *CookieError) Unwrap() error { return e.Err }
 
 // ReadCookie reads the secret that the nodes of a cluster and their tools share; white space around it does not count. The
-// file must be readable by its owner alone (mode 0400 or 0600), but see sharedWithVolume.
+// file must be readable by its owner alone (mode 0400 or 0600), but see sharedWithVolume and IgnoresModes.
 // Error: *CookieError; it wraps os.ErrNotExist if there is none.
 func ReadCookie(file string) ([]byte, error) {
 	info, err := os.Stat(file)
 	if err != nil {
 		return nil, &CookieError{file, err}
 	}
-	if perm := info.Mode().Perm(); perm&0o077 != 0 && !sharedWithVolume(file, perm) {
+	if perm := info.Mode().Perm(); perm&0o077 != 0 && !sharedWithVolume(file, perm) && !IgnoresModes(file) {
 		return nil, &CookieError{file, fmt.Errorf("mode %#o lets other users read it; make it 0400: chmod 400 %s", perm, file)}
 	}
 	if !info.Mode().IsRegular() {
@@ -72,6 +73,31 @@ func sharedWithVolume(file string, perm os.FileMode) bool {
 	dir, err := os.Stat(filepath.Dir(file))
 	return err == nil && filepath.Base(file) == CookieName && perm == 0o660 && dir.Mode().Perm()&0o070 == 0o070
 }
+
+// IgnoresModes reports whether the file system of a file shows every file as open to other users, whatever mode it is given. SMB shares do
+// that. Their mount options decide who can read, and the cookie is as safe there as the messages beside it.
+func IgnoresModes(file string) bool {
+	target, err := filepath.EvalSymlinks(file)
+	if err != nil {
+		return false
+	}
+	probe, err := os.CreateTemp(filepath.Dir(target), ".mode-test-")
+	if err != nil {
+		return false
+	}
+	defer os.Remove(probe.Name())
+	defer probe.Close()
+	_ = probe.Chmod(0o600) // such a share either ignores the call or refuses it
+	about, err := os.Stat(probe.Name())
+	if err != nil {
+		return false
+	}
+	own, err := os.Stat(target)
+	return err == nil && isForcedMode(own.Mode().Perm(), about.Mode().Perm())
+}
+
+// isForcedMode reports whether a file is no more open than the file system makes a private file beside it.
+func isForcedMode(own, private os.FileMode) bool { return private&0o077 != 0 && own&^private == 0 }
 
 // SetCookie stores secret as the cookie in file (mode 0400, its directory 0700), and returns it without surrounding white space. The file
 // is replaced atomically, or left alone if it has that cookie already. Error: *CookieError.
@@ -103,11 +129,12 @@ func withNewCookie(file string, secret []byte, place func(*renameio.PendingFile)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	temp, err := renameio.NewPendingFile(file, renameio.WithTempDir(dir), renameio.WithStaticPermissions(0o400))
+	temp, err := renameio.NewPendingFile(file, renameio.WithTempDir(dir), renameio.WithPermissions(0o400))
 	if err != nil {
 		return err
 	}
 	defer temp.Cleanup()
+	_ = temp.Chmod(0o400) // for a share that ignores the mode of a new file; ReadCookie judges the result
 	if _, err := temp.Write(append(secret, '\n')); err != nil {
 		return err
 	}
@@ -126,15 +153,30 @@ func EnsureCookie(file string) ([]byte, error) {
 		return nil, &CookieError{file, fmt.Errorf("generate random bytes: %w", err)}
 	}
 	secret := []byte(hex.EncodeToString(random))
-	// A hard link fails if another process was faster, and never exposes a half-written file.
-	err = withNewCookie(file, secret, func(temp *renameio.PendingFile) error {
-		if err := temp.Sync(); err != nil {
-			return err
-		}
-		return os.Link(temp.Name(), file)
-	})
+	err = withNewCookie(file, secret, func(temp *renameio.PendingFile) error { return placeUnlessTaken(temp, file, os.Link) })
 	if err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, &CookieError{file, err}
 	}
 	return ReadCookie(file)
+}
+
+// placeUnlessTaken gives temp the name file, and never exposes a half-written file. It returns os.ErrExist if another process was faster.
+// link is os.Link, which guarantees both. On a file system without hard links, a lock on the directory takes its place.
+func placeUnlessTaken(temp *renameio.PendingFile, file string, link func(from, to string) error) error {
+	if err := temp.Sync(); err != nil {
+		return err
+	}
+	if err := link(temp.Name(), file); err == nil || errors.Is(err, os.ErrExist) {
+		return err
+	}
+	dir, err := os.Open(filepath.Dir(file))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	_ = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX) // without locks, only two first starts at the same instant could disagree
+	if _, err := os.Lstat(file); err == nil {
+		return os.ErrExist
+	}
+	return temp.CloseAtomicallyReplace()
 }

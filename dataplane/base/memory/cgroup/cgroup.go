@@ -3,6 +3,7 @@
 package cgroup
 
 import (
+	"fmt"
 	"io/fs"
 	"math"
 	"path"
@@ -13,9 +14,9 @@ import (
 )
 
 // MemoryLimit returns the lowest memory limit of the process's group and of the groups above it, or math.MaxInt64 if
-// there is none.
+// there is none. A system container of LXC cannot see the group that limits it, and finds that limit only in /proc/meminfo.
 func MemoryLimit(root fs.FS) int64 {
-	least := int64(math.MaxInt64)
+	least := memTotal(root)
 	for _, dir := range directories(root, "memory") {
 		for _, file := range []string{"memory.max", "memory.high", "memory.limit_in_bytes"} { // above memory.high, the kernel stalls the process
 			text, _ := fs.ReadFile(root, path.Join(dir, file)) // the top group has no such file
@@ -25,6 +26,18 @@ func MemoryLimit(root fs.FS) int64 {
 		}
 	}
 	return least
+}
+
+// memTotal returns the memory that /proc/meminfo states, in bytes, or math.MaxInt64 if it states none.
+func memTotal(root fs.FS) int64 {
+	text, _ := fs.ReadFile(root, "proc/meminfo") // absent on other systems
+	for line := range strings.Lines(string(text)) {
+		var kibibytes int64
+		if _, err := fmt.Sscanf(line, "MemTotal: %d kB", &kibibytes); err == nil && kibibytes > 0 {
+			return min(kibibytes, math.MaxInt64>>10) << 10
+		}
+	}
+	return math.MaxInt64
 }
 
 // Throttling sums up the effect of the CPU limits on the process's group and the groups above it.

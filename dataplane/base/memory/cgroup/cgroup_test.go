@@ -18,7 +18,12 @@ func TestCgroupMemory(t *testing.T) {
 		want  int64
 	}{
 		"no control groups": {nil, math.MaxInt64},
-		"container":         {map[string]string{groups: "0::/\n", mounts: v2, "sys/fs/cgroup/memory.max": "100\n"}, 100},
+		"limit in meminfo alone": {map[string]string{
+			groups: "0::/\n", mounts: v2, "sys/fs/cgroup/memory.max": "max\n", "proc/meminfo": "MemTotal:         524288 kB\nMemFree: 1 kB\n",
+		}, 512 << 20},
+		"group below meminfo":     {map[string]string{groups: "0::/\n", "sys/fs/cgroup/memory.max": "100\n", "proc/meminfo": "MemTotal: 1 kB\n"}, 100},
+		"meminfo without a total": {map[string]string{"proc/meminfo": "MemTotal: 0 kB\n"}, math.MaxInt64},
+		"container":               {map[string]string{groups: "0::/\n", mounts: v2, "sys/fs/cgroup/memory.max": "100\n"}, 100},
 		"systemd's MemoryMax": {map[string]string{
 			groups: service, mounts: v2, "sys/fs/cgroup/system.slice/memory.max": "max\n",
 			"sys/fs/cgroup/system.slice/warren.service/memory.max": "200\n", "sys/fs/cgroup/system.slice/other.service/memory.max": "1\n",

@@ -99,11 +99,15 @@ func checkLogFiles(s *launch.Config, env Env) {
 // droppedLinesNotice returns the function that makes the warning about lines that the console or a file has dropped.
 func (l *nodeLog) droppedLinesNotice(json bool, cause string) func(dropped int) []byte {
 	return func(dropped int) []byte {
-		var line bytes.Buffer
-		slog.New(newHandler(&line, json, slog.LevelWarn)).Warn("lines of the log were dropped, because "+cause,
-			"node", l.node.Node, "lines", dropped)
-		return line.Bytes()
+		return l.warningLine(json, "lines of the log were dropped, because "+cause, "lines", dropped)
 	}
+}
+
+// warningLine formats a warning about the log itself, which cannot go through the logger.
+func (l *nodeLog) warningLine(json bool, text string, args ...any) []byte {
+	var line bytes.Buffer
+	slog.New(newHandler(&line, json, slog.LevelWarn)).With("node", l.node.Node).Warn(text, args...)
+	return line.Bytes()
 }
 
 // level returns the level that a name stands for, or the node's if the name is empty.
@@ -164,7 +168,11 @@ func (l *nodeLog) open(name string) *logoutput.File {
 		}
 		return nil
 	}
-	file, err := logoutput.OpenFile(path, l.settings, l.droppedLinesNotice(l.settings.FileJSON, "the file did not take them"))
+	rotationFailed := func(err error) []byte {
+		return l.warningLine(l.settings.FileJSON, "the log file cannot be rotated, so it keeps growing; "+
+			"let the node's user rename files in its directory, or truncate the file with logrotate", "error", err)
+	}
+	file, err := logoutput.OpenFile(path, l.settings, l.droppedLinesNotice(l.settings.FileJSON, "the file did not take them"), rotationFailed)
 	if err != nil {
 		l.failures = append(l.failures, err)
 		return nil

@@ -3,6 +3,7 @@ package logoutput
 import (
 	"cmp"
 	"errors"
+	"math"
 	"os"
 	"path/filepath"
 	"sync"
@@ -29,6 +30,8 @@ const megabyte = 1 << 20
 type rotated struct {
 	path     string
 	settings config.Log
+	// rotationFailed makes the line that reports a failed rotation.
+	rotationFailed func(error) []byte
 
 	mu           sync.Mutex
 	out          *timberjack.Logger
@@ -36,11 +39,14 @@ type rotated struct {
 	// open identifies the file that out writes to, or is nil if that is unknown. size is the file's size after the last line.
 	open os.FileInfo
 	size int64
+	// rotateAt is the size that the file may reach before the next rotation.
+	rotateAt int64
 }
 
-// OpenFile opens a log file, and fails at once if it cannot be written. notice makes the line that reports dropped lines, as for NewNonBlockingWriter.
-func OpenFile(path string, settings config.Log, notice func(dropped int) []byte) (*File, error) {
-	r := &rotated{path: path, settings: settings}
+// OpenFile opens a log file, and fails at once if it cannot be written. notice makes the line that reports dropped lines, as for
+// NewNonBlockingWriter. rotationFailed makes the line that reports a failed rotation, after which the log continues in the same file.
+func OpenFile(path string, settings config.Log, notice func(dropped int) []byte, rotationFailed func(error) []byte) (*File, error) {
+	r := &rotated{path: path, settings: settings, rotationFailed: rotationFailed}
 	if err := r.reopen(); err != nil {
 		return nil, err
 	}
@@ -65,18 +71,33 @@ func (f *rotated) reopen() error {
 	if err := errors.Join(err, file.Close()); err != nil {
 		return err
 	}
+	target := f.path
+	if !isStream(f.path, about) { // a rotation must rename the file that a link leads to, and not the link
+		if target, err = filepath.EvalSymlinks(f.path); err != nil {
+			return err
+		}
+	}
 	if f.out != nil {
 		_ = f.out.Close() // each write has already reported its own error
 	}
-	f.open, f.size = about, about.Size()
-	f.out = &timberjack.Logger{
-		Filename: f.path, MaxSize: int((f.settings.MaxSize + megabyte - 1) / megabyte), MaxBackups: f.settings.MaxFiles,
-		FileMode: 0o640,
-	}
+	f.open, f.size, f.rotateAt = about, about.Size(), f.maxSize()
+	// timberjack drops every line while its own rotation by size fails, so Write decides when to rotate.
+	f.out = &timberjack.Logger{Filename: target, MaxSize: math.MaxInt32, MaxBackups: f.settings.MaxFiles, FileMode: 0o640}
 	if f.settings.Compress {
 		f.out.Compression = "gzip"
 	}
 	return nil
+}
+
+// maxSize returns the configured size of a file, rounded up to whole MiB.
+func (f *rotated) maxSize() int64 {
+	return int64(cmp.Or((f.settings.MaxSize+megabyte-1)/megabyte, defaultMaxSize)) * megabyte
+}
+
+// isStream reports whether a path names a device, a pipe or an open descriptor, such as /dev/stdout. A stream is never rotated.
+func isStream(path string, about os.FileInfo) bool {
+	dir := filepath.Dir(path)
+	return !about.Mode().IsRegular() || dir == "/dev" || filepath.Base(dir) == "fd"
 }
 
 // reopenIfReplaced reopens the file if another program, such as logrotate, has moved, replaced or emptied it.
@@ -96,23 +117,34 @@ func (f *rotated) Write(line []byte) (int, error) {
 	if err := f.reopenIfReplaced(); err != nil {
 		return 0, err
 	}
-	if now := time.Now(); !f.nextRotation.IsZero() && !now.Before(f.nextRotation) {
+	now := time.Now()
+	dateHasCome := !f.nextRotation.IsZero() && !now.Before(f.nextRotation)
+	if dateHasCome {
 		f.nextRotation = f.settings.Date.After(now)
-		_ = f.rotate() // on failure, the line goes to the old file or reports its own error
 	}
+	if dateHasCome || f.size+int64(len(line)) > f.rotateAt {
+		if err := f.rotate(); err != nil {
+			_, _ = f.append(f.rotationFailed(err)) // the next line meets any error again
+		}
+	}
+	return f.append(line)
+}
+
+func (f *rotated) append(line []byte) (int, error) {
 	n, err := f.out.Write(line)
 	f.size += int64(n)
-	if f.size >= int64(cmp.Or(f.out.MaxSize, defaultMaxSize))*megabyte {
-		f.noteRotation()
-	}
 	return n, err
 }
 
-// defaultMaxSize is timberjack's, in megabytes.
+// defaultMaxSize stands for log.file.rotation.size = 0, in megabytes.
 const defaultMaxSize = 100
 
+// rotate begins a new file. If that fails, the next attempt comes when the old file has grown by the configured size once more.
 func (f *rotated) rotate() error {
 	defer f.noteRotation()
+	if f.open != nil && isStream(f.path, f.open) {
+		return nil
+	}
 	return f.out.Rotate()
 }
 
@@ -123,6 +155,7 @@ func (f *rotated) noteRotation() {
 	if f.open != nil { // otherwise reopenIfReplaced meets the error again
 		f.size = f.open.Size()
 	}
+	f.rotateAt = f.size + f.maxSize()
 }
 
 // Rotate begins a new file.

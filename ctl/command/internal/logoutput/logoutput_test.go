@@ -19,7 +19,7 @@ func TestRotationByDate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		settings := config.Default().Log
 		settings.Date = "$D0"
-		file, err := OpenFile(filepath.Join(dir, "a.log"), settings, nil)
+		file, err := OpenFile(filepath.Join(dir, "a.log"), settings, nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -73,8 +73,18 @@ func TestNewFileGoesToItsReader(t *testing.T) {
 	expect(t, dir+"/list", "text", 0o644, otherUser())
 	must(t, Write(dir+"/own", []byte("text"), New{Mode: 0o600}))
 	expect(t, dir+"/own", "text", 0o600, os.Geteuid())
-	must(t, Write(os.DevNull, []byte("text"), New{Mode: 0o600}))
-	expect(t, os.DevNull, "", os.ModeDevice|os.ModeCharDevice|0o666, 0)
+}
+
+func TestPipeIsWrittenAsItIs(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "pipe")
+	must(t, syscall.Mkfifo(path, 0o600))
+	reader, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	must(t, err)
+	defer reader.Close()
+	must(t, Write(path, []byte("text"), New{}))
+	if text, err := io.ReadAll(reader); string(text) != "text" {
+		t.Errorf("the pipe has %q, %v", text, err)
+	}
 }
 
 // A limit on the size of files stands for a full disk.

@@ -98,6 +98,7 @@ func (s *snapshots) names() (kept, surplus []string, err error) {
 		one := snapshot{id: e.Name()}
 		switch _, err := fmt.Sscanf(one.id, "%d-%d-", &one.term, &one.index); {
 		case !e.IsDir():
+		case err != nil && !s.hasSnapshotFiles(one.id): // another program's directory, such as Synology's @eaDir
 		case filepath.Ext(one.id) == ".tmp":
 			surplus = append(surplus, one.id)
 		case err != nil: // its age is unknown, so it is kept and verified
@@ -117,6 +118,14 @@ func (s *snapshots) names() (kept, surplus []string, err error) {
 		}
 	}
 	return kept, surplus, nil
+}
+
+// hasSnapshotFiles reports whether a directory has one of the two files of a snapshot.
+func (s *snapshots) hasSnapshotFiles(id string) bool {
+	return slices.ContainsFunc([]string{"meta.json", "state.bin"}, func(name string) bool {
+		about, err := os.Stat(filepath.Join(s.dir, id, name))
+		return err == nil && !about.IsDir()
+	})
 }
 
 // removeSurplus removes the old and unfinished snapshots that a crash has left behind. No snapshot may be in progress.

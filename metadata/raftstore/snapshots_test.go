@@ -57,3 +57,26 @@ func TestStartAfterInterruptedSnapshot(t *testing.T) {
 		})
 	}
 }
+
+func TestForeignDirectoriesAmongTheSnapshotsAreLeftAlone(t *testing.T) {
+	t.Parallel()
+	dir := wornDir(t)
+	want, err := read(t, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	copied := t.TempDir()
+	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"@eaDir/meta.json", "lost+found", "notes.tmp"} {
+		foreign := filepath.Join(copied, "snapshots", name)
+		if err := os.MkdirAll(foreign, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		got, err := read(t, copied)
+		if _, gone := os.Stat(foreign); err != nil || got != want || gone != nil {
+			t.Errorf("%s: %v, %v; read %.200s", name, err, gone, firstDifference(got, want))
+		}
+	}
+}

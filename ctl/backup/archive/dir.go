@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -100,7 +99,7 @@ func OpenForWriting(path string, create bool) (_ *Dir, err error) {
 func (d *Dir) isEmpty() bool {
 	entries, err := os.ReadDir(d.path)
 	for _, e := range entries {
-		if name := e.Name(); name != lockFile && name != "lost+found" && !strings.HasPrefix(name, ".") {
+		if name := e.Name(); name != lockFile && !vfs.IsForeign(name) {
 			return false
 		}
 	}

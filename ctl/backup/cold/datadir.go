@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/broker/cluster/offline"
 	"warren/dataplane/broker/host/datadir"
 	"warren/dataplane/mirror"
 	"warren/dataplane/mirror/snapshot"
@@ -66,7 +67,7 @@ func openDataDir(path, scratch string, only bool) (d *dataDir, err error) {
 		return nil, err
 	}
 	d.storeIsOlder = d.identity.IsStoreRolledBack(store.LastRecordedIncarnation(vfs.OS{}, messages))
-	journals, _ := os.ReadDir(filepath.Join(messages, "journal")) // an error counts as none
+	journals, _ := vfs.OS{}.ReadDir(filepath.Join(messages, "journal")) // an error counts as none
 	// Open the store as passive: compacting it is pointless, because its messages are read only once.
 	if d.store, err = store.Open(store.Options{Dir: messages, FS: overlay{vfs.OS{}}, Passive: true}); err != nil {
 		return nil, err
@@ -86,7 +87,7 @@ func openDataDir(path, scratch string, only bool) (d *dataDir, err error) {
 // readMetadata copies the node's Raft directory to the path raft, and recovers the metadata from that copy.
 func (d *dataDir) readMetadata(raft string) (err error) {
 	const address = "localhost:0"
-	if err := os.CopyFS(raft, os.DirFS(filepath.Join(d.path, "raft"))); err != nil {
+	if err := offline.CopyTree(raft, filepath.Join(d.path, "raft")); err != nil {
 		return err
 	}
 	if d.members, err = raftstore.StoredMembers(raft, d.identity.Node, address); err != nil {

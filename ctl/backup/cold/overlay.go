@@ -25,12 +25,12 @@ func linkTree(from, to string) error {
 	} else if err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(from)
+	names, err := vfs.OS{}.ReadDir(from)
 	if err == nil {
 		err = os.MkdirAll(to, 0o700)
 	}
-	for _, e := range entries {
-		real, link := filepath.Join(from, e.Name()), filepath.Join(to, e.Name())
+	for _, name := range names {
+		real, link := filepath.Join(from, name), filepath.Join(to, name)
 		var info fs.FileInfo
 		if err == nil {
 			info, err = os.Stat(real)

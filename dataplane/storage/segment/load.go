@@ -45,14 +45,22 @@ func (s *Set) Load(state record.State, stated bool, to Loader) error {
 	}
 	var ids []uint32
 	for _, name := range names {
-		id, ok := segmentToKeep(name, known, state.NextSegment, stated)
-		if !ok {
+		number, isSegment := strings.CutSuffix(name, suffix)
+		n, err := strconv.ParseUint(number, 10, 30)
+		isVolatile := strings.HasSuffix(name, volatileSuffix) // transient messages do not survive a restart
+		if !isVolatile && (err != nil || !isSegment) {        // another program's file or directory
+			continue
+		}
+		id := uint32(n) | IDBit
+		_, isKnown := known[id]
+		dropped := !isKnown && stated && uint32(n) < state.NextSegment // the journal no longer lists the segment
+		if isVolatile || dropped {
 			if err := s.o.FS.Remove(s.o.Dir + "/" + name); err != nil {
 				return fmt.Errorf("remove a left-over segment: %w", err)
 			}
 			continue
 		}
-		if _, ok := known[id]; !ok {
+		if !isKnown {
 			known[id] = record.Segment{File: id}
 		}
 		ids = append(ids, id)
@@ -72,18 +80,6 @@ func (s *Set) Load(state record.State, stated bool, to Loader) error {
 		}
 	}
 	return nil
-}
-
-// segmentToKeep returns the ID of the segment with a file name. ok is false if the file should be deleted, either because it is not a segment,
-// or because the queue has a State (stated) that does not list the file although its number is below next.
-func segmentToKeep(name string, known map[uint32]record.Segment, next uint32, stated bool) (id uint32, ok bool) {
-	n, err := strconv.ParseUint(strings.TrimSuffix(name, suffix), 10, 30)
-	if err != nil || !strings.HasSuffix(name, suffix) {
-		return 0, false
-	}
-	id = uint32(n) | IDBit
-	_, isKnown := known[id]
-	return id, isKnown || !stated || uint32(n) >= next
 }
 
 // loadState is the state of one call of Load.

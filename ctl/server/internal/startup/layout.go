@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/cluster/offline"
 	"warren/dataplane/broker/config"
@@ -94,7 +95,7 @@ func checkMetadata(settings broker.Config, cfg offline.Config, stored *state.Sta
 	}
 	messages := filepath.Join(settings.DataDir, "queues")
 	// id.Up is above 0 once the node has announced a start to its cluster from this disk, so the node may have had copies.
-	if entries, _ := os.ReadDir(messages); len(entries) == 0 && stored != nil && id.Up > 0 && !settings.Witness {
+	if entries, _ := (vfs.OS{}).ReadDir(messages); len(entries) == 0 && stored != nil && id.Up > 0 && !settings.Witness {
 		settings.Log.Warn("the directory of the messages is missing or empty; a start counts this node's copies "+
 			"as lost", "path", messages)
 	}

@@ -14,6 +14,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
 	"warren/ctl/definitions/configured"
+	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/cluster/offline"
 	"warren/dataplane/broker/config"
@@ -62,8 +63,12 @@ func checkOwnFiles(dataDir string) error {
 			root = target
 		}
 		err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-			if err == nil && (d.Name() == "aside" || d.Name() == "lost+found") && d.IsDir() {
-				return fs.SkipDir // a start needs neither the quarantine nor the file system's own directory
+			// A start needs neither the quarantine nor what other programs have added.
+			if err == nil && path != root && (d.Name() == "aside" || vfs.IsForeign(d.Name())) {
+				if d.IsDir() {
+					return fs.SkipDir
+				}
+				return nil
 			}
 			if err == nil {
 				err = unix.Access(path, unix.R_OK|unix.W_OK)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -81,15 +82,17 @@ func (OS) Rename(from, to string) error { return os.Rename(from, to) }
 // MkdirAll implements FS.
 func (OS) MkdirAll(path string) error { return os.MkdirAll(path, 0o700) }
 
-// ReadDir implements FS.
+// ReadDir implements FS. It leaves out the names that IsForeign recognises.
 func (OS) ReadDir(path string) ([]string, error) {
 	es, err := os.ReadDir(path)
 	if err != nil {
 		return nil, err
 	}
-	names := make([]string, len(es))
-	for i, e := range es {
-		names[i] = e.Name()
+	names := make([]string, 0, len(es))
+	for _, e := range es {
+		if !IsForeign(e.Name()) {
+			names = append(names, e.Name())
+		}
 	}
 	return names, nil
 }
@@ -125,5 +128,17 @@ func (OS) Space(path string) (Space, error) {
 	if err := unix.Statfs(path, &st); err != nil {
 		return Space{}, fmt.Errorf("statfs %s: %w", path, err)
 	}
-	return Space{Free: st.Bavail * blockSize(&st), Total: st.Blocks * blockSize(&st)}, nil
+	return Space{Free: bytesOf(st.Bavail, blockSize(&st)), Total: bytesOf(st.Blocks, blockSize(&st))}, nil
+}
+
+// maxSpace is the most that Space reports. Elastic file systems, such as Amazon's EFS, claim 2^63 bytes or more, which would turn negative
+// in the signed sums of the callers.
+const maxSpace = 1 << 60
+
+// bytesOf returns the size of some blocks, but at most maxSpace.
+func bytesOf(blocks, size uint64) uint64 {
+	if overflow, bytes := bits.Mul64(blocks, size); overflow == 0 {
+		return min(bytes, maxSpace)
+	}
+	return maxSpace
 }

@@ -28,3 +28,11 @@ func TestAllocationWithoutBlocksIsNoticed(t *testing.T) {
 		t.Errorf("an allocated file: %v", err)
 	}
 }
+
+func TestSpaceOfAnElasticFileSystemStaysPositive(t *testing.T) {
+	for blocks, want := range map[uint64]uint64{3: 3 << 20, 1 << 43: maxSpace, 1 << 44: maxSpace, 1<<64 - 1: maxSpace} {
+		if got := bytesOf(blocks, 1<<20); got != want {
+			t.Errorf("%d blocks of 1 MiB are %d bytes, want %d", blocks, got, want)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
 
+	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/broker/host/diskwatch"
 )
 
@@ -89,16 +90,16 @@ func copyRaft(to, from string) error {
 		return nanoseconds
 	}
 	before := written()
-	err := copyTree(to, from)
+	err := CopyTree(to, from)
 	if written() != before {
 		return ErrChanged
 	}
 	return err
 }
 
-// copyTree copies a file or a directory. It follows symbolic links instead of copying them, because work on the copy must never reach the
+// CopyTree copies a file or a directory. It follows symbolic links instead of copying them, because work on the copy must never reach the
 // node's files.
-func copyTree(to, from string) error {
+func CopyTree(to, from string) error {
 	source, err := os.Open(from)
 	if err != nil {
 		return err
@@ -119,9 +120,9 @@ func copyTree(to, from string) error {
 	names, err := source.Readdirnames(0)
 	err = errors.Join(err, os.Mkdir(to, 0o700))
 	for _, name := range names {
-		// Skip a volume's lost+found, which only root may read, and the test file of a running node, which may vanish.
-		if err == nil && name != "lost+found" && name != diskwatch.ProbeFile {
-			err = copyTree(filepath.Join(to, name), filepath.Join(from, name))
+		// Skip other programs' entries, which often only root may read, and the test file of a running node, which may vanish.
+		if err == nil && !vfs.IsForeign(name) && name != diskwatch.ProbeFile {
+			err = CopyTree(filepath.Join(to, name), filepath.Join(from, name))
 		}
 	}
 	return err

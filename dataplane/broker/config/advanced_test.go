@@ -33,7 +33,7 @@ func TestErlangTerms(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := Default()
-	want.Listeners = []Listener{{"", 5673}, {"127.0.0.1", 5674}, {"::", 5675}}
+	want.Listeners = []Listener{{Host: "", Port: 5673}, {Host: "127.0.0.1", Port: 5674}, {Host: "::", Port: 5675}}
 	want.Heartbeat, want.DefaultPassword, want.LoopbackUsers = 30*time.Second, `s3"cret $(x)`, nil
 	want.MemoryLimit, want.DiskFree = Limit{Absolute: 2 << 30}, Limit{Relative: 1.5}
 	want.Peers = []Peer{{"rabbit@a", "a:25672"}, {"rabbit@b", "b:25672"}}

@@ -116,7 +116,7 @@ func (p *parser) warnOfUnusedLists() {
 		p.c.RevocationLists.Directories = nil
 	}
 	check := func(group string, h HTTP) {
-		if p.c.ClientTLS.Revocation != "" && h.SSL.Port != 0 && h.TLS.VerifyPeer && h.TLS.Revocation == "" {
+		if p.c.ClientTLS.Revocation != "" && h.SSL.On() && h.TLS.VerifyPeer && h.TLS.Revocation == "" {
 			p.warn("%s.ssl.crl_check is not set, and that of ssl_options does not apply: revoked certificates are accepted", group)
 		}
 	}
@@ -144,7 +144,7 @@ func (p *parser) finishCertificates() {
 	default:
 		t.VerifyPeer, t.FailIfNoPeerCert = true, true
 		for _, f := range families() {
-			if web := f.of(p.c).Web; web.SSL.Port != 0 && !web.TLS.FailIfNoPeerCert {
+			if web := f.of(p.c).Web; web.SSL.On() && !web.TLS.FailIfNoPeerCert {
 				p.warn("trust_store does not apply to web_%s.ssl.port, whose clients need no certificate; set web_%[1]s.ssl.verify, "+
 					"web_%[1]s.ssl.cacertfile and web_%[1]s.ssl.fail_if_no_peer_cert to ask for one", f.group)
 			}

@@ -42,7 +42,7 @@ const handWritten = `% Managed by hand. Don't forget the full stop.
 
 func TestHandWrittenTerms(t *testing.T) {
 	warned := means(t, func(c *Config) {
-		c.Listeners = []Listener{{"", 5672}, {"127.0.0.1", 5673}, {"::1", 5674}}
+		c.Listeners = []Listener{{Host: "", Port: 5672}, {Host: "127.0.0.1", Port: 5673}, {Host: "::1", Port: 5674}}
 		c.TCP.Linger = true
 		c.DefaultUser, c.DefaultPassword = "ops", "hunter2"
 		c.DefaultPermissions = Permissions{"^amq.gen", ".*", "^$"}
@@ -52,7 +52,7 @@ func TestHandWrittenTerms(t *testing.T) {
 		c.Auth.LDAP.Servers, c.Auth.LDAP.DNPattern = []string{"dc2", "dc1"}, "cn=${username},dc=example"
 		c.Auth.LDAP.OtherBind = LDAPBind{DN: "cn=reader", Password: "hunter2"}
 		c.Auth.LDAP.TagQueries = []LDAPTagQuery{{"administrator", LDAPQuery{Kind: QueryConstant, Texts: []string{"false"}}}}
-		c.Management.TCP, c.Management.MaxBody = Listener{"127.0.0.1", 8080}, 1000
+		c.Management.TCP, c.Management.MaxBody = Listener{Host: "127.0.0.1", Port: 8080}, 1000
 	}, handWritten)
 	want := []string{
 		"kernel.inet_default_connect_options.nodelay", "ssl", "tcp_listen_options.1", "tcp_listen_options.packet", "log.file.rotation.size",

@@ -144,6 +144,10 @@ type Config struct {
 	KeepMaintenance bool
 	// KeepDeleted is how long a deletion of a queue or virtual host that this node carries out can be undone. With 0, nothing is kept.
 	KeepDeleted time.Duration
+	// Private is Sources.Private. pluginPorts are the ports that WithFreePorts has chosen for the plugins of a private node, each under the
+	// plugin's usual port.
+	Private     bool
+	pluginPorts map[uint16]uint16
 	// DebugListen is where net/http/pprof is served: a loopback address, or empty for nowhere.
 	DebugListen string
 }
@@ -158,7 +162,12 @@ type Product struct{ Name, Version string }
 type Listener struct {
 	Host string
 	Port uint16
+	// AnyPort is set if the configuration gives the port 0, which asks for any free port. Port is 0 until WithFreePorts has chosen one.
+	AnyPort bool
 }
+
+// On reports whether the listener is to be opened.
+func (l Listener) On() bool { return l.Port != 0 || l.AnyPort }
 
 // Secret is a password. It prints as "(hidden)".
 type Secret string
@@ -191,6 +200,10 @@ type Peer struct {
 // Internode says where other nodes and operators' tools reach this node.
 type Internode struct {
 	Listen Listener
+	// PortVariable is the environment variable from which the port of Listen comes, if any. A member of a cluster keeps its port instead.
+	PortVariable string
+	// SparePort is the port to take if another process has that of Listen; 0: none.
+	SparePort uint16
 	// Address is advertised to the other nodes, as host:port; empty: the host part of the node's name and the port of Listen.
 	Address string
 	// TLS, if set, wraps every connection between nodes, and of operators' tools, with mutual authentication.
@@ -376,7 +389,7 @@ const (
 	DefaultPrometheusPort = 15692
 )
 
-// HTTP says where a node serves an HTTP interface. A listener with port 0 is off.
+// HTTP says where a node serves an HTTP interface. The zero Listener is off.
 type HTTP struct {
 	TCP, SSL Listener
 	TLS      ClientTLS // the settings of the SSL listener
@@ -385,7 +398,7 @@ type HTTP struct {
 }
 
 // On reports whether there is a listener.
-func (h HTTP) On() bool { return h.TCP.Port != 0 || h.SSL.Port != 0 }
+func (h HTTP) On() bool { return h.TCP.On() || h.SSL.On() }
 
 // Management is the HTTP API.
 type Management struct {

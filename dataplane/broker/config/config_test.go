@@ -21,11 +21,11 @@ func TestParseAccepts(t *testing.T) {
 		{"default port", "listeners.tcp.default = 5673", func(c *Config) { c.Listeners = []Listener{{Port: 5673}} }},
 		{
 			"numbered listeners in order", "listeners.tcp.10 = 5\nlisteners.tcp.2=127.0.0.1:4\nlisteners.tcp.1 = [::1]:3",
-			func(c *Config) { c.Listeners = []Listener{{"::1", 3}, {"127.0.0.1", 4}, {"", 5}} },
+			func(c *Config) { c.Listeners = []Listener{{Host: "::1", Port: 3}, {Host: "127.0.0.1", Port: 4}, {Host: "", Port: 5}} },
 		},
 		{
 			"IPv6 as RabbitMQ writes it", "listeners.tcp.1 = ::1:5672\nlisteners.tcp.2 = :::5673",
-			func(c *Config) { c.Listeners = []Listener{{"::1", 5672}, {"::", 5673}} },
+			func(c *Config) { c.Listeners = []Listener{{Host: "::1", Port: 5672}, {Host: "::", Port: 5673}} },
 		},
 		{
 			"limits of clients", "handshake_timeout = 5000\nconnection_max = 7\nmax_message_size = 1000\nconsumer_timeout = 60000",
@@ -86,7 +86,7 @@ func TestParseAccepts(t *testing.T) {
 		{
 			"inter-node", "warren.internode.listen = 127.0.0.1:25674\nwarren.internode.address = node3:25674",
 			func(c *Config) {
-				c.Internode = Internode{Listen: Listener{"127.0.0.1", 25674}, Address: "node3:25674"}
+				c.Internode = Internode{Listen: Listener{Host: "127.0.0.1", Port: 25674}, Address: "node3:25674"}
 			},
 		},
 		{
@@ -200,7 +200,8 @@ func TestParseRefuses(t *testing.T) {
 		{"heartbeat = 65536", `f:1: heartbeat: "65536" is not a number of seconds between 0 and 65535`},
 		{"frame_max = 100", `f:1: frame_max: "100" is below the minimum that AMQP allows, 4096`},
 		{"channel_max = 65536", `f:1: channel_max: "65536" is not a number between 0 and 65535`},
-		{"listeners.tcp.1 = host:0", `f:1: listeners.tcp.1: "0" is not a port between 1 and 65535`},
+		{"listeners.tcp.1 = host:-1", `f:1: listeners.tcp.1: "-1" is not a port between 1 and 65535, or 0 for any free port`},
+		{"warren.internode.address = host:0", `f:1: warren.internode.address: "host:0" cannot be dialled: name a port between 1 and 65535`},
 		{"listeners.tcp.1 = ::g:5", `f:1: listeners.tcp.1: "::g:5" is not PORT or ADDRESS:PORT`},
 		{"listeners.tcp.1 = 5\nlisteners.tcp.2 = 5", `f:2: listeners.tcp.2: :5 already has a listener`},
 		{"loopback_users.guest = no", `f:1: loopback_users.guest: "no" is neither true nor false`},

@@ -19,14 +19,14 @@ var deployments = []struct {
 	want   func(c *Config)
 }{
 	{"cluster", nil, func(c *Config) {
-		c.Listeners = []Listener{{"10.0.0.11", 5672}}
+		c.Listeners = []Listener{{Host: "10.0.0.11", Port: 5672}}
 		c.ClusterName = "region-one"
 		c.Peers = peersAt("control1", "control2", "control3")
 		c.QueueMasterLocator = "min-masters"
 		c.SyncBatchSize, c.SyncMaxThroughput = 256, 50_000_000
 		c.MemoryLimit, c.DiskFree = Limit{Relative: 0.6}, Limit{Relative: 1.5}
-		c.Management.TCP = Listener{"10.0.0.11", 15673}
-		c.Prometheus.TCP = Listener{"10.0.0.11", 15692}
+		c.Management.TCP = Listener{Host: "10.0.0.11", Port: 15673}
+		c.Prometheus.TCP = Listener{Host: "10.0.0.11", Port: 15692}
 		c.Definitions = "definitions.json"
 	}},
 	{"container", nil, func(c *Config) {

@@ -3,8 +3,10 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -97,10 +99,6 @@ func (p *parser) applicationLines(at place, application string, values []string)
 
 // listenerVariables applies the variables that replace the default listener. As in RabbitMQ, listeners in a file override them.
 func (p *parser) listenerVariables(getenv func(string) string) {
-	if getenv("RABBITMQ_DIST_PORT") != "" {
-		p.place = variablePlace("RABBITMQ_DIST_PORT")
-		p.warn("RABBITMQ_DIST_PORT has no effect: warren.internode.listen sets the port")
-	}
 	host := cmp.Or(getenv("RABBITMQ_NODE_IP_ADDRESS"), getenv("NODE_IP_ADDRESS"))
 	port := getenv("RABBITMQ_NODE_PORT")
 	if host == "" && port == "" {
@@ -121,6 +119,68 @@ func (p *parser) listenerVariables(getenv func(string) string) {
 		return
 	}
 	p.c.Listeners = []Listener{l}
+}
+
+// DistPortVariable sets the inter-node port.
+const DistPortVariable = "RABBITMQ_DIST_PORT"
+
+// distPortOffset is what RabbitMQ adds to RABBITMQ_NODE_PORT to get the default of DistPortVariable.
+const distPortOffset = 20000
+
+// internodeVariables applies the variables that set the inter-node port. It runs after the peers are known.
+func (p *parser) internodeVariables(getenv func(string) string) {
+	defer p.clearPlace()
+	p.place = variablePlace(DistPortVariable)
+	in, text, fixedBy := &p.c.Internode, getenv(DistPortVariable), p.internodePortFixedBy()
+	switch {
+	case text == "" && fixedBy == "":
+		p.deriveInternodePort(getenv("RABBITMQ_NODE_PORT"))
+	case text == "", text == strconv.Itoa(int(in.Listen.Port)) && fixedBy != "":
+	case fixedBy != "":
+		p.warn("%s has no effect: %s", DistPortVariable, fixedBy)
+	default:
+		in.PortVariable = DistPortVariable
+		if err := in.Listen.setPort(text); err != nil {
+			p.fail(err)
+		}
+	}
+}
+
+// internodePortFixedBy says why no variable may change the inter-node port, or returns "" if one may. RabbitMQ's nodes ask a name server
+// for each other's ports. Warren's nodes dial the port that their configuration gives, which is the default one unless a key says otherwise.
+func (p *parser) internodePortFixedBy() string {
+	isDefault := func(address string) bool { return strings.HasSuffix(address, ":"+strconv.Itoa(DefaultInternodePort)) }
+	listedAtDefault := slices.ContainsFunc(p.c.Peers, func(peer Peer) bool { return peer.Node == p.node && isDefault(peer.Address) })
+	switch {
+	case p.restrictions.internodeSet:
+		return "warren.internode.listen sets the port"
+	case isDefault(p.c.Internode.Address):
+		return fmt.Sprintf("warren.internode.address tells the other nodes the port %d", DefaultInternodePort)
+	case listedAtDefault && len(p.c.Peers) > 1:
+		return fmt.Sprintf("the peers look for this node at port %d; give each peer's port in warren.cluster_formation.address", DefaultInternodePort)
+	}
+	return ""
+}
+
+// deriveInternodePort follows RabbitMQ, whose inter-node port depends on the AMQP port so that several nodes can share a host. Other hosts
+// look for a node at the default port, so a node that they can name takes the derived port only if the default one is in use.
+func (p *parser) deriveInternodePort(amqpPort string) {
+	port, err := strconv.ParseUint(amqpPort, 10, 16) // listenerVariables reports an invalid port
+	derived := port + distPortOffset
+	if err != nil || derived == DefaultInternodePort {
+		return
+	}
+	in := &p.c.Internode
+	hasNoDerivedPort := port == 0 || derived > math.MaxUint16
+	switch local := strings.HasSuffix(p.node, "@localhost"); {
+	case hasNoDerivedPort && local:
+		in.Listen.Port, in.Listen.AnyPort = 0, true
+	case hasNoDerivedPort:
+	case local:
+		in.Listen.Port, in.PortVariable = uint16(derived), "RABBITMQ_NODE_PORT"
+	default:
+		in.SparePort = uint16(derived)
+	}
 }
 
 // Variable is a setting that an environment variable stands for. Without a Name, it is a default that comes with other variables.

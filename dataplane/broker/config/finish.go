@@ -79,7 +79,8 @@ func (p *parser) warnSwitchedOff(group string, list []entry[Listener]) {
 func (p *parser) finishListenerList(group string, list []entry[Listener], taken ...Listener) (all []Listener) {
 	sortEntries(list)
 	for _, e := range list {
-		if slices.Contains(all, e.value) || slices.Contains(taken, e.value) {
+		repeated := slices.Contains(all, e.value) || slices.Contains(taken, e.value)
+		if repeated && !e.value.AnyPort {
 			p.place = e.place
 			p.fail(fmt.Errorf("%s.%s: %s already has a listener", group, e.name, e.value.Address()))
 		}

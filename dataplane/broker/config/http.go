@@ -52,8 +52,8 @@ func httpKeys() []key {
 // listenerKeys returns the keys for the listeners of a group. Callers rely on the second and third being the port and the address without
 // TLS.
 func listenerKeys(group string, of func(*Config) *HTTP) []key {
-	port, host := optional(number[uint16](1, 65535)), form[string]{parseIP, given[string]}
-	tcp := value(group+".tcp.port", func(c *Config) *uint16 { return &of(c).TCP.Port }, port)
+	host := form[string]{parseIP, given[string]}
+	tcp := portKey(group+".tcp.port", func(c *Config) *Listener { return &of(c).TCP })
 	setPort := tcp.set
 	// The port's key also records that it was given, so that finishHTTP keeps this listener beside one with TLS.
 	tcp.set = func(p *parser, wild, value string) error {
@@ -64,10 +64,10 @@ func listenerKeys(group string, of func(*Config) *HTTP) []key {
 		none(group+".tcp", "; the port is a key of its own", func(p *parser) {
 			of(p.c).TCP = Listener{}
 			p.plainPortGiven[of(p.c)] = true
-		}, func(c *Config) bool { return of(c).TCP.Port == 0 }),
+		}, func(c *Config) bool { return !of(c).TCP.On() }),
 		tcp,
 		value(group+".tcp.ip", func(c *Config) *string { return &of(c).TCP.Host }, host),
-		value(group+".ssl.port", func(c *Config) *uint16 { return &of(c).SSL.Port }, port),
+		portKey(group+".ssl.port", func(c *Config) *Listener { return &of(c).SSL }),
 		value(group+".ssl.ip", func(c *Config) *string { return &of(c).SSL.Host }, host),
 	}, tlsKeys(group+".ssl", func(c *Config) *ClientTLS { return &of(c).TLS })...)
 }
@@ -104,7 +104,7 @@ func (p *parser) finishHTTP() {
 	for _, group := range []string{"management", "prometheus"} {
 		h := map[string]*HTTP{"management": &p.c.Management.HTTP, "prometheus": &p.c.Prometheus.HTTP}[group]
 		p.finishOffer(group+".ssl", &h.TLS)
-		if h.SSL.Port == 0 {
+		if !h.SSL.On() {
 			continue
 		}
 		if !p.plainPortGiven[h] {

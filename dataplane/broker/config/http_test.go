@@ -15,10 +15,10 @@ func TestParseHTTP(t *testing.T) {
 		want       func(*Config)
 	}{
 		{"ports and addresses", "management.tcp.port = 8080\nmanagement.tcp.ip = 127.0.0.1\nprometheus.tcp.port = 8081\nprometheus.tcp.ip = ::1", func(c *Config) {
-			c.Management.TCP, c.Prometheus.TCP = Listener{"127.0.0.1", 8080}, Listener{"::1", 8081}
+			c.Management.TCP, c.Prometheus.TCP = Listener{Host: "127.0.0.1", Port: 8080}, Listener{Host: "::1", Port: 8081}
 		}},
 		{"the older names", "management.listener.port = 8080\nmanagement.listener.ip = 127.0.0.1", func(c *Config) {
-			c.Management.TCP = Listener{"127.0.0.1", 8080}
+			c.Management.TCP = Listener{Host: "127.0.0.1", Port: 8080}
 		}},
 		{"off", "management.tcp = none\nprometheus.tcp = none", func(c *Config) { c.Management.TCP, c.Prometheus.TCP = Listener{}, Listener{} }},
 		{"TLS alone", "management.ssl.port = 443\nmanagement" + files, func(c *Config) {
@@ -52,7 +52,7 @@ func TestParseHTTP(t *testing.T) {
 		checkSettings(t, got)
 	}
 	for text, want := range map[string]string{
-		"management.tcp.port = 0":        "is not a number between 1 and 65535",
+		"management.tcp.port = 65536":    "is not a port between 1 and 65535",
 		"management.tcp.ip = localhost":  "is not an IP address",
 		"management.tcp = 80":            `only "none" is possible here; the port is a key of its own`,
 		"management.path_prefix = a":     "does not begin with a slash",

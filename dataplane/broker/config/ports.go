@@ -1,9 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -47,6 +49,73 @@ func (c *Config) SharedPorts() error {
 		}
 	}
 	return errors.Join(faults...)
+}
+
+// loopback is the host of a private node's listeners.
+const loopback = "127.0.0.1"
+
+// makePrivate applies the defaults of Sources.Private.
+func (c *Config) makePrivate() {
+	free := Listener{Host: loopback, AnyPort: true}
+	c.Private = true
+	c.Listeners = []Listener{free}
+	c.Internode.Listen, c.Management.TCP, c.Prometheus.TCP = free, free, free
+	for _, h := range c.httpServers() {
+		h.SSL.Host = loopback
+	}
+}
+
+// httpServers returns the settings of all servers of HTTP, including those for WebSockets.
+func (c *Config) httpServers() []*HTTP {
+	return []*HTTP{&c.Management.HTTP, &c.Prometheus.HTTP, &c.STOMP.Web.HTTP, &c.MQTT.Web.HTTP}
+}
+
+// pluginListener returns the listener of a plugin for which no port is configured. host is the configured host, if there is one.
+func (c *Config) pluginListener(host string, usualPort uint16) Listener {
+	if !c.Private {
+		return Listener{Host: host, Port: usualPort}
+	}
+	port := c.pluginPorts[usualPort]
+	return Listener{Host: cmp.Or(host, loopback), Port: port, AnyPort: port == 0}
+}
+
+// WithFreePorts returns a copy of the configuration in which each listener that asks for any port has the one that choose has returned for
+// the listener's host. A node calls it once, so that its ports stay the same while its listeners close and open again.
+func (c *Config) WithFreePorts(choose func(host string) (uint16, error)) (*Config, error) {
+	chosen := *c
+	var faults error
+	assign := func(at *Listener) {
+		if !at.AnyPort {
+			return
+		}
+		port, err := choose(at.Host)
+		at.Port, at.AnyPort = port, false
+		faults = errors.Join(faults, err)
+	}
+	assign(&chosen.Internode.Listen)
+	for _, h := range chosen.httpServers() {
+		assign(&h.TCP)
+		assign(&h.SSL)
+	}
+	lists := []*[]Listener{&chosen.Listeners, &chosen.SSLListeners}
+	chosen.pluginPorts = map[uint16]uint16{}
+	for _, f := range families() {
+		s := f.of(&chosen)
+		lists = append(lists, &s.Listeners, &s.SSLListeners)
+		// Plugins can be enabled while the node runs, so even a disabled one gets its port now.
+		for usual, host := range map[uint16]string{f.port: "", f.webPort: s.Web.TCP.Host} {
+			at := c.pluginListener(host, usual)
+			assign(&at)
+			chosen.pluginPorts[usual] = at.Port
+		}
+	}
+	for _, list := range lists {
+		*list = slices.Clone(*list)
+		for i := range *list {
+			assign(&(*list)[i])
+		}
+	}
+	return &chosen, faults
 }
 
 // overlap says whether two hosts of listeners have an address in common.

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -133,16 +132,18 @@ func (c *Config) Ports(plugins []string) (ports []Port) {
 			ports = append(ports, Port{Listener: at, MQTT: mqtt})
 		}
 		if len(s.Listeners) == 0 && !s.NoDefaultPort && slices.Contains(plugins, f.plugin) {
-			ports = append(ports, Port{Listener: Listener{Port: f.port}, MQTT: mqtt})
+			ports = append(ports, Port{Listener: c.pluginListener("", f.port), MQTT: mqtt})
 		}
 		for _, at := range s.SSLListeners {
 			ports = append(ports, Port{Listener: at, Secure: true, MQTT: mqtt})
 		}
-		if at := s.Web.TCP; !s.Web.NoDefaultPort && (at.Port != 0 || slices.Contains(plugins, f.webPlugin)) {
-			at.Port = cmp.Or(at.Port, f.webPort)
+		if at := s.Web.TCP; !s.Web.NoDefaultPort && (at.On() || slices.Contains(plugins, f.webPlugin)) {
+			if !at.On() {
+				at = c.pluginListener(at.Host, f.webPort)
+			}
 			ports = append(ports, Port{Listener: at, Web: true, MQTT: mqtt})
 		}
-		if at := s.Web.SSL; at.Port != 0 {
+		if at := s.Web.SSL; at.On() {
 			ports = append(ports, Port{Listener: at, Web: true, Secure: true, MQTT: mqtt})
 		}
 	}
@@ -194,16 +195,16 @@ func (f family) webSocketKeys() []key {
 	on := func(name string, field func(*WebSocket) *bool) key {
 		return value(group+name, func(c *Config) *bool { return field(of(c)) }, flag())
 	}
-	port, host := optional(number[uint16](1, 65535)), form[string]{parseIP, given[string]}
-	tcp := value(group+".tcp.port", func(c *Config) *uint16 { return &of(c).TCP.Port }, port)
+	host := form[string]{parseIP, given[string]}
+	tcp := portKey(group+".tcp.port", func(c *Config) *Listener { return &of(c).TCP })
 	backlog := value(group+".tcp.backlog", func(c *Config) *int { return &of(c).Backlog }, optional(number(1, 1<<30)))
 	return append([]key{
 		tcp, again(group+".port", tcp),
 		value(group+".tcp.ip", func(c *Config) *string { return &of(c).TCP.Host }, host),
 		listenerOrNone(group+".tcp.listener", func(p *parser, at Listener) {
-			of(p.c).TCP, of(p.c).NoDefaultPort = at, at.Port == 0
+			of(p.c).TCP, of(p.c).NoDefaultPort = at, !at.On()
 		}, func(c *Config) bool { return of(c).NoDefaultPort }),
-		value(group+".ssl.port", func(c *Config) *uint16 { return &of(c).SSL.Port }, port),
+		portKey(group+".ssl.port", func(c *Config) *Listener { return &of(c).SSL }),
 		value(group+".ssl.ip", func(c *Config) *string { return &of(c).SSL.Host }, host),
 		again(group+".ssl.listener", listenerOrNone("", func(p *parser, at Listener) { of(p.c).SSL = at }, never)),
 		backlog, again(group+".ssl.backlog", backlog),
@@ -274,7 +275,7 @@ func (p *parser) finishServing(f family) {
 		p.warn("%s.tcp.port and %[1]s.tcp.ip have no effect: %[1]s.tcp.listener is set to none", webGroup)
 		web.TCP = Listener{}
 	}
-	if web.SSL.Port != 0 {
+	if web.SSL.On() {
 		p.finishHTTPS(webGroup, f.name+" over WebSockets with TLS", &web.HTTP)
 	}
 	if s.CertLogin && !node.VerifyPeer && !web.TLS.VerifyPeer {

@@ -28,7 +28,7 @@ func TestListenAddresses(t *testing.T) {
 		{"distribution.listener.interface = 127.0.0.1", []string{"RABBITMQ_NODE_IP_ADDRESS=127.0.0.1", "RABBITMQ_NODE_PORT=5790"},
 			"[127.0.0.1:5790] 127.0.0.1:25672", 0},
 		{"", []string{"NODE_IP_ADDRESS=::1"}, "[[::1]:5672] 0.0.0.0:25672", 0},
-		{"", []string{"RABBITMQ_NODE_IP_ADDRESS=auto", "RABBITMQ_NODE_PORT=1", "RABBITMQ_DIST_PORT=2"}, "[1] 0.0.0.0:25672", 1},
+		{"", []string{"RABBITMQ_NODE_IP_ADDRESS=auto", "RABBITMQ_NODE_PORT=1", "RABBITMQ_DIST_PORT=2"}, "[1] 0.0.0.0:2", 0},
 		{"listeners.tcp.1 = 7", []string{"RABBITMQ_NODE_PORT=1"}, "[7] 0.0.0.0:25672", 1},
 		{"warren.internode.listen = 10.0.0.1:7\ndistribution.listener.interface = 127.0.0.1", nil, "[5672] 10.0.0.1:7", 1},
 		{"[{kernel, [{inet_dist_use_interface, {127,0,0,1}}]}].", nil, "[5672] 127.0.0.1:25672", 0},
@@ -43,7 +43,7 @@ func TestListenAddresses(t *testing.T) {
 			t.Errorf("%q with %q: got %s and the warnings %v; want %s and %d", c.text, c.variables, text, warnings, c.want, c.warnings)
 		}
 	}
-	if got := mustParse(t, "prometheus.tcp.listener = 127.0.0.1:7").Prometheus.TCP; got != (Listener{"127.0.0.1", 7}) {
+	if got := mustParse(t, "prometheus.tcp.listener = 127.0.0.1:7").Prometheus.TCP; got != (Listener{Host: "127.0.0.1", Port: 7}) {
 		t.Errorf("the metrics listen on %v", got)
 	}
 }

@@ -24,6 +24,9 @@ type Sources struct {
 	// WithoutMetricsPlugin is set if rabbitmq_prometheus is not among the enabled plugins. The metrics are then served only on the loopback
 	// interface, unless a key of the group prometheus is given.
 	WithoutMetricsPlugin bool
+	// Private changes the defaults to those of a node for tests: each listener takes a free port on the loopback interface, and definitions
+	// without a user get the default user, with its permissions in each virtual host.
+	Private bool
 }
 
 // variables returns the environment variables that override the files, as in RabbitMQ. Each Value is the name of the variable for its Key.
@@ -62,6 +65,9 @@ func Load(file string) (*Config, []Warning, error) {
 // It is pure apart from Getenv, and safe to call at any time.
 func Read(from Sources) (*Config, []Warning, error) {
 	p := &parser{c: Default(), table: keys(), plainPortGiven: map[*HTTP]bool{}, node: from.Node, open: from.Open}
+	if from.Private {
+		p.c.makePrivate()
+	}
 	if from.Getenv == nil {
 		from.Getenv = func(string) string { return "" }
 	}
@@ -111,10 +117,11 @@ func Read(from Sources) (*Config, []Warning, error) {
 		}
 	}
 	p.listenerVariables(from.Getenv)
-	if from.WithoutMetricsPlugin && !slices.ContainsFunc(lines, func(l line) bool { return strings.HasPrefix(l.Key, "prometheus.") }) {
+	if from.WithoutMetricsPlugin && !from.Private && !slices.ContainsFunc(lines, func(l line) bool { return strings.HasPrefix(l.Key, "prometheus.") }) {
 		p.c.Prometheus.TCP.Host, p.c.Prometheus.Unrequested = "127.0.0.1", true
 	}
 	p.finish()
+	p.internodeVariables(from.Getenv)
 	if len(p.errs) > 0 {
 		return nil, nil, errors.Join(p.errs...)
 	}

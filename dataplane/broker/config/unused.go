@@ -54,7 +54,7 @@ func (c *Config) whyUnused(key string) string {
 	backend, isService := map[string]string{"auth_ldap": BackendLDAP, "auth_http": BackendHTTP, "auth_oauth2": BackendOAuth2}[group]
 	asked := slices.ContainsFunc(c.Auth.Backends, func(b AuthBackend) bool { return b.Authn == backend || b.Authz == backend })
 	switch {
-	case isServer && strings.HasPrefix(rest, "ssl.") && server.SSL.Port == 0:
+	case isServer && strings.HasPrefix(rest, "ssl.") && !server.SSL.On():
 		return group + " has no listener with TLS"
 	case isService && !asked:
 		return "auth_backends does not name " + backend
@@ -63,7 +63,7 @@ func (c *Config) whyUnused(key string) string {
 	}
 	// An HTTP server may inherit its certificate from ssl_options, but never the verification of clients.
 	for _, server := range servers {
-		inherits := server.SSL.Port != 0 && server.TLS.CertFile == c.ClientTLS.CertFile
+		inherits := server.SSL.On() && server.TLS.CertFile == c.ClientTLS.CertFile
 		if inherits && rest != "verify" && rest != "crl_check" {
 			return ""
 		}

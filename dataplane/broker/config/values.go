@@ -96,11 +96,28 @@ func parseListener(text string) (Listener, error) {
 			}
 		}
 	}
-	port, err := strconv.ParseUint(portText, 10, 16)
-	if err != nil || port == 0 {
-		return Listener{}, fmt.Errorf("%q is not a port between 1 and 65535", clip(portText))
+	l := Listener{Host: host}
+	err := l.setPort(portText)
+	return l, err
+}
+
+// setPort reads a port, of which 0 stands for any free one.
+func (l *Listener) setPort(text string) error {
+	port, err := strconv.ParseUint(text, 10, 16)
+	if err != nil {
+		return fmt.Errorf("%q is not a port between 1 and 65535, or 0 for any free port", clip(text))
 	}
-	return Listener{Host: host, Port: uint16(port)}, nil
+	l.Port, l.AnyPort = uint16(port), port == 0
+	return nil
+}
+
+// portKey returns a key that sets the port of a listener, and leaves its host.
+func portKey(name string, of func(*Config) *Listener) key {
+	return key{name, func(p *parser, _, text string) error { return of(p.c).setPort(text) }, func(s *settings, c *Config) {
+		if at := of(c); at.On() {
+			s.add(name, strconv.Itoa(int(at.Port)))
+		}
+	}}
 }
 
 // parseAddress reads HOST:PORT, both required.
@@ -111,6 +128,9 @@ func parseAddress(text string) (string, error) {
 	}
 	if l.Host == "" {
 		return "", fmt.Errorf("%q is not HOST:PORT", clip(text))
+	}
+	if l.AnyPort {
+		return "", fmt.Errorf("%q cannot be dialled: name a port between 1 and 65535", clip(text))
 	}
 	return l.Address(), nil
 }

@@ -31,7 +31,7 @@ func TestRanges(t *testing.T) {
 		{"frame_max", "0 4096 67108864", "1 4095 67108865"},
 		{"channel_max", "0 65535", "65536"},
 		{"heartbeat", "0 65535", "65536"},
-		{"listeners.tcp.1", "1 65535 [::]:1", "0 65536 a:b:1 a:"},
+		{"listeners.tcp.1", "0 1 65535 [::]:1", "-1 65536 a:b:1 a:"},
 		{"vm_memory_high_watermark.relative", "0 0.001 1", "-0.1 1.001 NaN Inf"},
 		{"warren.lease", "1s 1000001us 24h", "999ms 24h1s -1s"}, // twice the interval of heartbeats at least
 		{"warren.unreachable_after", "1s", "999ms"},

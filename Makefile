@@ -5,7 +5,7 @@ RELEASE := $(shell awk -F '"' '/Version = "/ { print $$2 }' ctl/command/version.
 VERSION ?= $(or $(patsubst v%,%,$(shell git describe --tags --match 'v$(RELEASE)' --dirty 2>/dev/null)),$(RELEASE))
 COMMIT  ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null)
 LDFLAGS  = -s -w -X warren/ctl/command.Version=$(VERSION) -X warren/ctl/command.Commit=$(COMMIT)
-TOOLS    = rabbitmqctl rabbitmq-queues rabbitmq-streams rabbitmq-diagnostics rabbitmq-upgrade rabbitmq-plugins rabbitmqadmin
+TOOLS    = rabbitmqctl rabbitmq-queues rabbitmq-streams rabbitmq-diagnostics rabbitmq-upgrade rabbitmq-plugins rabbitmqadmin rabbitmq-server
 
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK = golang.org/x/vuln/cmd/govulncheck@v1.11.0

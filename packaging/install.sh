@@ -9,7 +9,7 @@ usage() {
 }
 [ $# = 2 ] || usage
 bin=$2/bin man=$2/share/man/man8 bash=$2/share/bash-completion/completions zsh=$2/share/zsh/site-functions
-tools="rabbitmqctl rabbitmq-queues rabbitmq-streams rabbitmq-diagnostics rabbitmq-upgrade rabbitmq-plugins rabbitmqadmin"
+tools="rabbitmqctl rabbitmq-queues rabbitmq-streams rabbitmq-diagnostics rabbitmq-upgrade rabbitmq-plugins rabbitmqadmin rabbitmq-server"
 
 # foreign TOOL: another program, such as RabbitMQ, has installed a tool of that name.
 foreign() { { [ -e "$bin/$1" ] || [ -L "$bin/$1" ]; } && [ "$(readlink "$bin/$1")" != warren ]; }
@@ -33,7 +33,7 @@ install)
     bin/warren man "$tool" >"$man/$tool.8"
     if [ "$tool" = rabbitmqadmin ]; then
       bin/warren admin --bash-completion >"$bash/$tool"
-    else
+    elif [ "$tool" != rabbitmq-server ]; then
       ln -sf warren "$bash/$tool" # bash loads the file with the command's name
     fi
   done

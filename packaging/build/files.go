@@ -12,9 +12,25 @@ import (
 	"strings"
 )
 
-// tools are the names by which the binary is RabbitMQ's tools.
+// serverCommand is RabbitMQ's command that starts a node.
+const serverCommand = "rabbitmq-server"
+
+// tools are the names by which the binary is RabbitMQ's commands.
 func tools() []string {
-	return []string{"rabbitmqctl", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-diagnostics", "rabbitmq-upgrade", "rabbitmq-plugins", "rabbitmqadmin"}
+	return []string{
+		"rabbitmqctl", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-diagnostics", "rabbitmq-upgrade", "rabbitmq-plugins", "rabbitmqadmin", serverCommand,
+	}
+}
+
+// fixtureDir is where test fixtures such as pytest-rabbitmq look for RabbitMQ's commands.
+const fixtureDir = "usr/lib/rabbitmq/bin"
+
+// fixtureLinks returns the links in fixtureDir to the binary, whose path below usr is given.
+func fixtureLinks(binary string) (links []item) {
+	for _, t := range tools() {
+		links = append(links, item{path: fixtureDir + "/" + t, link: "../../../" + binary})
+	}
+	return links
 }
 
 // item is one thing that is installed: a file, a symbolic link or a directory.
@@ -67,8 +83,8 @@ func (r release) documents(tool, work string) ([]item, error) {
 		}
 	}
 	for _, t := range tools() { // bash loads the file with the command's name
-		if t == "rabbitmqadmin" {
-			continue // it has its own
+		if t == "rabbitmqadmin" || t == serverCommand {
+			continue // the first has its own, and the second has no subcommands
 		}
 		docs = append(docs, item{path: "share/bash-completion/completions/" + t, link: "warren"})
 	}

@@ -142,8 +142,11 @@ func (r release) layer(binary string, docs []item, sh shell, work string) (v1.La
 		items = append(items, item{path: "usr/local/bin/" + name, source: filepath.Join(r.root, "packaging", "image", script), mode: 0o755})
 	}
 	for _, t := range tools() {
-		items = append(items, item{path: "usr/local/bin/" + t, link: "warren"})
+		if t != serverCommand { // in the path, that is the script which prepares the volume
+			items = append(items, item{path: "usr/local/bin/" + t, link: "warren"})
+		}
 	}
+	items = append(items, fixtureLinks("local/bin/warren")...)
 	for _, d := range docs {
 		d.path = "usr/" + d.path
 		items = append(items, d)

@@ -82,6 +82,8 @@ func (r release) contents(binary string, docs []item) (all files.Contents) {
 	for _, t := range tools() {
 		items = append(items, item{path: "usr/sbin/" + t, link: "../bin/warren"})
 	}
+	items = append(items, item{path: path.Dir(fixtureDir), mode: 0o755}, item{path: fixtureDir, mode: 0o755})
+	items = append(items, fixtureLinks("bin/warren")...)
 	for _, d := range docs {
 		d.path = "usr/" + d.path
 		items = append(items, d)

@@ -49,6 +49,7 @@ func TestDebian(t *testing.T) {
 	h.wants("systemctl show warren --property Type,ActiveState,NRestarts,StatusText", "StatusText=serving clients")
 	h.wants("stat --format '%a %U' /etc/warren/cookie /var/lib/warren /run/warren", "400 warren\n750 warren\n755 warren\n")
 	h.wants("sudo -u warren rabbitmqctl -q list_queues name messages", "orders\t1")
+	h.wants("rabbitmq-server --help && /usr/lib/rabbitmq/bin/rabbitmq-server --help", "--temporary")
 	h.wants("man -w warren 2>/dev/null || ls /usr/share/man/man8", "warren.8.gz")
 	h.run("kill -9 $(systemctl show warren --property MainPID --value)")
 	h.eventually(time.Minute, "systemd starts a killed node again", func() bool {

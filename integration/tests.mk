@@ -3,7 +3,15 @@
 ##@ More tests
 .PHONY: ci-test console-test upgrade-test flakes fuzz race race-broker soak life-test
 
-ci-test: build ## run the slower tests, of real processes and of the simulation (build tag ci)
+# The Python programs with which the tests of applications start a broker.
+bin/fixtures/installed: integration/testdata/fixtures/requirements.txt
+	python3 -c "import ensurepip" 2>/dev/null || .ci/need ensurepip=python3-venv,python3-dev
+	.ci/need gcc=gcc,libc6-dev
+	python3 -m venv --clear $(@D)
+	$(@D)/bin/pip install -q --disable-pip-version-check -r $<
+	touch $@
+
+ci-test: build bin/fixtures/installed ## run the slower tests, of real processes and of the simulation (build tag ci)
 	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp mosquitto_sub=mosquitto-clients promtool=prometheus /usr/sbin/haproxy=haproxy
 	/usr/bin/python3 -c "import pika" 2>/dev/null || .ci/need pika=python3-pika
 	/usr/bin/python3 -c "import proton" 2>/dev/null || .ci/need proton=python3-qpid-proton,libsasl2-modules

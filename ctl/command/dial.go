@@ -66,6 +66,8 @@ attempted to contact: [%[1]s]
 // Dialer finds nodes through a registry and connects with the cookie handshake.
 type Dialer struct {
 	Registry locate.Registry
+	// DataDir, if not nil, returns the data directory that a node has unless --data names another.
+	DataDir func(node string) (string, error)
 	// Cookie, if not empty, is used for nodes without a known cookie file, as when the tool runs in another container.
 	Cookie string
 	// LastCookie, if not nil, is the last resort for finding a node's cookie. It returns an empty source if it finds none.
@@ -110,7 +112,7 @@ func tlsOf(t Target, entry locate.Entry) (*tls.Config, error) {
 
 // CookieFile is the file that Dial takes the cookie from.
 func (d Dialer) CookieFile(t Target) (string, error) {
-	entry, err := d.Registry.Find(t.Node)
+	entry, err := d.running(t.Node)
 	return d.cookieFile(t, entry, err == nil)
 }
 

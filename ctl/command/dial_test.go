@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -160,6 +161,45 @@ func TestErrorsNameTheAddressOfAnUnnamedNode(t *testing.T) {
 		status := Main(t.Context(), strings.Fields("warren "+line+" --address "+address), env, nil)
 		if status == exitOK || strings.Contains(out.String(), "rabbit@") || !strings.Contains(out.String(), address) {
 			t.Errorf("%s: status %d: %s", line, status, &out)
+		}
+	}
+}
+
+// Without the registry, a tool trusts the entry in the data directory only while its node runs, and only if nobody else can have written it.
+func TestDialFindsANodeByItsDataDirectory(t *testing.T) {
+	const node = "rmq1@localhost"
+	address, cookieFile := listen(t, recordedState("queues"), locate.NewRegistry(filepath.Join(t.TempDir(), "lost")))
+	spoilers := map[string]func(e locate.Entry, file string) error{
+		"":                   func(locate.Entry, string) error { return nil },
+		"writable by others": func(_ locate.Entry, file string) error { return os.Chmod(file, 0o620) },
+		"a link": func(_ locate.Entry, file string) error {
+			return errors.Join(os.Rename(file, file+".real"), os.Symlink(file+".real", file))
+		},
+		"of another node": func(e locate.Entry, _ string) error {
+			e.Node = "rmq2@localhost"
+			return locate.StoreEntry(e)
+		},
+		"of an ended process": func(e locate.Entry, _ string) error {
+			e.Process = locate.Process{PID: 1 << 30}
+			return locate.StoreEntry(e)
+		},
+	}
+	if os.Getuid() == 0 { // only root can give a file away
+		spoilers["another user's"] = func(_ locate.Entry, file string) error { return os.Chown(file, 65534, 65534) }
+	}
+	for name, spoil := range spoilers {
+		e := locate.Entry{Node: node, Address: address, DataDir: t.TempDir(), CookieFile: cookieFile, Process: locate.Self()}
+		if err := errors.Join(locate.StoreEntry(e), spoil(e, filepath.Join(e.DataDir, "entry.json"))); err != nil {
+			t.Fatal(err)
+		}
+		d := Dialer{Registry: locate.NewRegistry(filepath.Join(t.TempDir(), "none")), DataDir: func(string) (string, error) { return e.DataDir, nil }}
+		c, err := d.Dial(t.Context(), Target{Node: node})
+		if err == nil {
+			c.Close()
+		}
+		refused := err != nil && strings.Contains(err.Error(), "no cookie to authenticate with")
+		if (name == "" && err != nil) || (name != "" && !refused) {
+			t.Errorf("an entry that is %q: %v", name, err)
 		}
 	}
 }

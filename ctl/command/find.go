@@ -32,10 +32,27 @@ const (
 	askLimit      = time.Second
 )
 
-// find looks for a node in this order: at the address that the user named, in the registry, at the address that it had before its process
-// ended, by asking this user's other nodes, and finally at the default port of its host.
+// running returns the entry of a node that this user runs on this machine, from the registry or else from the node's data directory. The
+// errors are those of Registry.Find. The entry of a process that has ended does not count, because anybody may listen at its address now.
+func (d Dialer) running(node string) (locate.Entry, error) {
+	entry, notFound := d.Registry.Find(node)
+	if notFound == nil || d.DataDir == nil {
+		return entry, notFound
+	}
+	dir, err := d.DataDir(node)
+	if err != nil {
+		return entry, notFound
+	}
+	if stored, ok := locate.StoredEntry(dir, node); ok && stored.Process.Alive() {
+		return stored, nil
+	}
+	return entry, notFound
+}
+
+// find looks for a node in this order: at the address that the user named, in the registry, in its data directory, at the address that it
+// had before its process ended, by asking this user's other nodes, and finally at the default port of its host.
 func (d Dialer) find(ctx context.Context, t Target) (p place, err error) {
-	entry, err := d.Registry.Find(t.Node)
+	entry, err := d.running(t.Node)
 	switch {
 	case err == nil:
 		p.entry, p.known, p.address = entry, true, entry.Address

@@ -32,10 +32,11 @@ func SystemEnv() Env {
 	d.LastCookie = func(node string) ([]byte, string) {
 		return volumeCookie(node, Env{Getenv: getenv, bitnami: image.bitnami})
 	}
+	d.DataDir = func(node string) (string, error) { return dataDir("", node, Env{Getenv: getenv}) }
 	return Env{
 		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: getenv, Hostname: locate.ShortHostname,
 		Dial: d.Dial, CookieFile: d.CookieFile, LocalNodes: d.Registry.List, Etc: "/etc", StartupGrace: 10 * time.Second,
-		Signals: takeSignals, bitnami: image.bitnami, bitnamiFault: image.bitnamiFault,
+		Signals: takeSignals, bitnami: image.bitnami, bitnamiFault: image.bitnamiFault, processGetenv: os.Getenv,
 	}
 }
 
@@ -55,6 +56,9 @@ func Main(ctx context.Context, argv []string, env Env, server launch.Run) int {
 	}
 	if name == toolAdmin {
 		return runAdmin(argv[1:], env)
+	}
+	if name == rabbitMQServer {
+		name, argv, env.asRabbitMQServer = "warren", serverArguments(argv[1:]), true
 	}
 	app := newApp(name, env, server)
 	status := exitOK

@@ -112,6 +112,17 @@ func appManual(app *cli.App) string {
 	return m.String()
 }
 
+// serverManual is the page of rabbitmq-server.
+func serverManual() string {
+	m := &manual{}
+	m.begin(rabbitMQServer, "start a Warren node", "[-detached] [<options>]")
+	m.section("Description")
+	m.paragraph("The command is \"warren server\" under the name that scripts and test fixtures for RabbitMQ call. It has the same options.")
+	m.section("See also")
+	m.paragraph("warren(8)")
+	return m.String()
+}
+
 func manCommand(env Env) *cli.Command {
 	return &cli.Command{
 		Name: "man", Usage: "print the manual page of warren or of a tool", ArgsUsage: "[TOOL]", Hidden: true,
@@ -121,6 +132,8 @@ func manCommand(env Env) *cli.Command {
 				print(env.Stdout, appManual(cc.App))
 			case name == toolAdmin:
 				print(env.Stdout, adminManual())
+			case name == rabbitMQServer:
+				print(env.Stdout, serverManual())
 			case slices.Contains(allTools(), name):
 				print(env.Stdout, newTool(name, name).manual())
 			default:

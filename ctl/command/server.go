@@ -5,20 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 
 	"github.com/urfave/cli/v2"
 
 	"warren/ctl/admin/locate"
-	"warren/ctl/command/internal/volume"
+	"warren/ctl/command/internal/freeport"
 	"warren/ctl/server/launch"
-	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/broker/config"
 )
 
@@ -27,14 +26,45 @@ func serverCommand(env Env, run launch.Run) *cli.Command {
 	return &cli.Command{
 		Name:  "server",
 		Usage: "run a node in the foreground",
-		Flags: nodeFlags(),
+		Flags: append(nodeFlags(),
+			&cli.BoolFlag{Name: "temporary", Usage: "run a private node for tests, on free ports and a temporary directory, and print its AMQP URI once it serves"},
+			&cli.StringFlag{Name: "formatter", Usage: "with --temporary, `json` prints all addresses, the node's name and its cookie's file"},
+			&cli.BoolFlag{Name: "end-with-parent", Usage: "also stop when the parent process ends"},
+			&cli.BoolFlag{Name: "detached", Usage: "run the node in the background, with a log file"},
+		),
 		Action: func(cc *cli.Context) error {
-			if cc.Args().Present() {
-				return &exitError{exitUsage, fmt.Sprintf("Error: server takes no arguments, found %q", cc.Args().First())}
+			if err := checkServerOptions(cc); err != nil {
+				return err
+			}
+			if cc.Bool("end-with-parent") {
+				ctx, cancel := untilParentEnds(cc.Context)
+				defer cancel()
+				cc.Context = ctx
+			}
+			switch {
+			case cc.Bool("temporary"):
+				return runTemporary(cc, env, run)
+			case cc.Bool("detached"):
+				return runDetached(cc, env)
 			}
 			return runServer(cc, env, run)
 		},
 	}
+}
+
+// checkServerOptions refuses arguments, and options that do not go together.
+func checkServerOptions(cc *cli.Context) error {
+	switch {
+	case cc.Args().Present():
+		return &cliUsageError{fmt.Sprintf("server takes no arguments, found %q", cc.Args().First())}
+	case cc.IsSet("formatter") && cc.String("formatter") != "json":
+		return &cliUsageError{fmt.Sprintf("--formatter %q is unknown; use json, or leave the option out", cc.String("formatter"))}
+	case cc.IsSet("formatter") && !cc.Bool("temporary"):
+		return &cliUsageError{"--formatter applies to the line that --temporary prints; for the log, use --log-format"}
+	case cc.Bool("detached") && (cc.Bool("temporary") || cc.Bool("end-with-parent")):
+		return &cliUsageError{"--detached cannot be combined with --temporary or --end-with-parent"}
+	}
+	return nil
 }
 
 // nodeFlags returns the flags that give a node's name, data directory, configuration, cookie and logging.
@@ -55,7 +85,12 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	if err != nil {
 		return err
 	}
-	if err := checkDataDir(&s, cc.String("data"), env); err != nil {
+	if env.temporary != nil {
+		err = checkTemporaryConfig(s.Config)
+	} else {
+		err = checkDataDir(&s, cc.String("data"), env)
+	}
+	if err != nil {
 		return err
 	}
 	signal.Ignore(syscall.SIGPIPE) // the node must survive the exit of its log's reader
@@ -67,6 +102,11 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 		"config", cmp.Or(strings.Join(s.ConfigFiles, ", "), "none"))
 	logMessageOfTheDay(s.Log, s.Config.MessageOfTheDay)
 	logWarnings(s, warnings, env)
+	var ports freeport.Reservations
+	defer ports.Release()
+	if err := choosePorts(&s, &ports); err != nil {
+		return errors.Join(err, s.CloseLog())
+	}
 	logSafeDefaults(s.Log, s.Config)
 	logDataNotes(s)
 	warnOfOverriddenBase(s, cc.String("data"), env)
@@ -80,11 +120,16 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	if !slices.ContainsFunc(s.ConfigFiles, isPipe) {
 		s.NextStart = func() (launch.Config, error) { return nextStart(cc, env) }
 	}
-	unregister, err := register(s, env)
+	unregister, err := register(&s, env)
 	if err != nil {
 		return err
 	}
-	recordVolumes(s, env)
+	if env.temporary != nil {
+		env.temporary.prepare(&s)
+	} else {
+		recordVolumes(s, env)
+	}
+	s.Ready = announcer(s, env)
 	removePIDFile, err := writePIDFile(pidFile(env), env.Getenv)
 	if err != nil {
 		s.Log.Warn("process id not written; rabbitmqctl wait will not find it", "node", s.Node, "error", err)
@@ -97,59 +142,29 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	return errors.Join(err, removePIDFile(), unregister(), s.CloseLog())
 }
 
+// announcer implements launch.Config.Ready: it tells the program that has started the node, once, that the node serves.
+func announcer(s launch.Config, env Env) func(launch.Ready) {
+	var once sync.Once
+	return func(ready launch.Ready) {
+		once.Do(func() {
+			// Fixtures such as pifpaf wait for these words of RabbitMQ, which prints them whatever its log's settings are.
+			completed := fmt.Sprintf("Starting broker... completed with %d plugins.", len(s.Config.Plugins))
+			switch {
+			case env.temporary != nil:
+				print(env.Stdout, env.temporary.firstLine(s, ready))
+			case env.asRabbitMQServer:
+				print(env.Stdout, completed+"\n")
+			default:
+				s.Log.Info(completed, "node", s.Node)
+			}
+		})
+	}
+}
+
 // isPipe reports whether a file is a pipe or a socket, which can be read only once.
 func isPipe(file string) bool {
 	about, err := os.Stat(file)
 	return err == nil && about.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0
-}
-
-// register records the node in this user's registry, so that tools can find it by name. A failure is only logged, unless a running node
-// already has that name.
-func register(s launch.Config, env Env) (unregister func() error, err error) {
-	listen := s.Config.Internode.Listen
-	if ip := net.ParseIP(listen.Host); listen.Host == "" || ip != nil && ip.IsUnspecified() {
-		listen.Host = "127.0.0.1"
-	}
-	entry := locate.Entry{Node: s.Node, Address: listen.Address(), DataDir: s.DataDir, CookieFile: s.CookieFile, Process: locate.Self()}
-	if t := s.Config.Internode.TLS; t.On() {
-		entry.TLS, entry.ServerName = &locate.TLS{}, serverName(s, listen.Host)
-		for _, f := range []struct {
-			to   *string
-			path string
-		}{{&entry.TLS.CACertFile, t.CACertFile}, {&entry.TLS.CertFile, t.CertFile}, {&entry.TLS.KeyFile, t.KeyFile}} {
-			if *f.to, err = filepath.Abs(f.path); err != nil {
-				return nil, fmt.Errorf("inter-node TLS file %s: %w", f.path, err)
-			}
-		}
-	}
-	unregister, err = locate.UserRegistry(env.Getenv).Register(entry)
-	var taken *locate.TakenError
-	switch {
-	case errors.As(err, &taken):
-		return nil, err
-	case errors.Is(err, syscall.EROFS) && env.Getenv(volume.HomeVariable) != "" && listen.Port == config.DefaultInternodePort && entry.TLS == nil:
-		// A read-only container needs no registry: tools derive the address from the node's name, and read the cookie from the volume.
-		return func() error { return nil }, nil
-	case err != nil:
-		s.Log.Warn("could not register the node; tools will not find it by name", "node", s.Node, "error", err)
-		return func() error { return nil }, nil
-	}
-	return unregister, nil
-}
-
-// serverName returns the host name that tools must expect in the node's TLS certificate, which is the host under which other nodes know it.
-// It returns "" if the certificate is valid for the dialled host.
-func serverName(s launch.Config, dialled string) string {
-	in := s.Config.Internode
-	own, err := textfile.ReadKeyPair(in.TLS.CertFile, in.TLS.KeyFile)
-	if err != nil || own.Leaf.VerifyHostname(dialled) == nil { // the node's start reports an unreadable certificate
-		return ""
-	}
-	if host, _, err := net.SplitHostPort(in.Address); err == nil {
-		return host
-	}
-	_, host, _ := strings.Cut(s.Node, "@")
-	return host
 }
 
 // serverSettings reads flags, environment and configuration. It leaves the log to its caller.
@@ -175,6 +190,7 @@ func serverSettings(cc *cli.Context, env Env) (s launch.Config, warnings []confi
 	if warnings, err = readConfig(&s, cc.String("config"), env); err != nil {
 		return s, nil, err
 	}
+	warnings = append(warnings, keepMembersPort(&s)...)
 	level := s.Config.LogLevel
 	if text := cc.String("log-level"); text != "" {
 		if level, err = config.ParseLogLevel(text); err != nil {

@@ -37,7 +37,7 @@ func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error
 		return nil, configError(err)
 	}
 	sources := config.Sources{
-		Getenv: getenv, Node: s.Node, Open: config.OpenFiles,
+		Getenv: getenv, Node: s.Node, Open: config.OpenFiles, Private: env.temporary != nil,
 		WithoutMetricsPlugin: !slices.Contains(plugins, metricsPlugin),
 	}
 	for _, name := range s.ConfigFiles {

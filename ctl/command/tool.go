@@ -40,6 +40,11 @@ type Env struct {
 	// bitnami holds the variables of Bitnami's image, and bitnamiFault is the error for those that cannot be read; see withBitnami.
 	bitnami      bitnami.Environment
 	bitnamiFault error
+	// processGetenv is Getenv without the variables that the host's files add; nil if there are none.
+	processGetenv func(string) string
+	// temporary is set for "warren server --temporary", and asRabbitMQServer if the binary was called as rabbitmq-server.
+	temporary        *temporaryNode
+	asRabbitMQServer bool
 }
 
 // Client is a connection to a node; *admin.Client is one.

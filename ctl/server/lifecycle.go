@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/broker/cluster/offline"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/host/machine"
+	"warren/dataplane/link"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )
@@ -155,11 +156,18 @@ func (p *stoppedNodeAdmin) reset(ctx context.Context, q admin.ResetQuery) error 
 }
 
 func (p *stoppedNodeAdmin) joinCluster(ctx context.Context, t admin.ObjectName) error {
-	return membershipRefusal(p.s.Join(ctx, raftstore.Peer{Name: t.Name, Addr: p.addressOf(t.Name)}))
+	restoreCookie, err := p.takeNeighboursCookie(t.Name)
+	if err != nil {
+		return err
+	}
+	if err := p.s.Join(ctx, raftstore.Peer{Name: t.Name, Addr: p.addressOf(ctx, t.Name)}); err != nil {
+		return membershipRefusal(errors.Join(err, restoreCookie()))
+	}
+	return nil
 }
 
 // addressOf finds the inter-node address of a node: in the configuration, among the nodes of this machine, or by its name.
-func (p *stoppedNodeAdmin) addressOf(node string) string {
+func (p *stoppedNodeAdmin) addressOf(ctx context.Context, node string) string {
 	for _, peer := range p.cfg.Config.Peers {
 		if peer.Node == node {
 			return peer.Address
@@ -170,7 +178,16 @@ func (p *stoppedNodeAdmin) addressOf(node string) string {
 			return e.Address
 		}
 	}
-	return net.JoinHostPort(hostOf(node), strconv.Itoa(config.DefaultInternodePort))
+	usual := net.JoinHostPort(hostOf(node), strconv.Itoa(config.DefaultInternodePort))
+	own := p.cfg.Config.Internode
+	if own.PortVariable != config.DistPortVariable || hostOf(node) == hostOf(p.cfg.Node) {
+		return usual
+	}
+	// All hosts usually have the same variable, but a member keeps the default port if it had that port first.
+	if found, _ := link.Probe(ctx, usual); found == link.Alive {
+		return usual
+	}
+	return net.JoinHostPort(hostOf(node), strconv.Itoa(int(own.Listen.Port)))
 }
 
 func hostOf(node string) string {

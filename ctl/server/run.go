@@ -159,7 +159,7 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.AnchoredF
 	var background sync.WaitGroup
 	if machine.IsReal(a.cfg.Machine) {
 		background.Go(func() { a.notifySystemd(loading) })
-		background.Go(func() { a.logStartupComplete(loading) })
+		background.Go(func() { a.reportStart(loading) })
 	}
 	background.Go(func() { a.prober.WatchDisk(loading) })
 	defer background.Wait()

@@ -53,7 +53,9 @@ func (c *Cluster) UseTools(binary string) {
 
 // linkTools makes the links by whose names a binary acts as the tools.
 func linkTools(dir, binary string) error {
-	for _, tool := range []string{"rabbitmqctl", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-diagnostics", "rabbitmq-upgrade", "rabbitmq-plugins", "rabbitmqadmin"} {
+	for _, tool := range []string{
+		"rabbitmqctl", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-diagnostics", "rabbitmq-upgrade", "rabbitmq-plugins", "rabbitmqadmin", "rabbitmq-server",
+	} {
 		if err := os.Symlink(binary, filepath.Join(dir, tool)); err != nil {
 			return fmt.Errorf("link %s: %w", tool, err)
 		}

@@ -4,6 +4,7 @@ package configured
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"slices"
@@ -35,10 +36,26 @@ func Load(ctx context.Context, cfg *config.Config) ([]admin.Definition, error) {
 	}
 	definitions = append(definitions, fetched...)
 	hasUser := slices.ContainsFunc(definitions, func(d admin.Definition) bool { return d.Section == admin.SectionUsers })
-	if cfg.DefinitionsAddUser && cfg.LoadsDefinitions() && !hasUser {
+	switch lacksUser := cfg.LoadsDefinitions() && !hasUser; {
+	case lacksUser && cfg.Private:
+		definitions = withDefaultAccess(definitions, *cfg)
+	case lacksUser && cfg.DefinitionsAddUser:
 		definitions = slices.Insert(definitions, 0, defaultUser(cfg))
 	}
 	return definitions, checkDefinitions(definitions, cfg)
+}
+
+// withDefaultAccess adds the default user and virtual host to definitions, and that user's permissions in each virtual host.
+func withDefaultAccess(definitions []admin.Definition, cfg config.Config) []admin.Definition {
+	cfg.FurtherVHosts = nil
+	for _, d := range definitions {
+		var vhost struct{ Name string }
+		// The import reports a definition that cannot be read.
+		if d.Section == admin.SectionVHosts && json.Unmarshal([]byte(d.JSON), &vhost) == nil {
+			cfg.FurtherVHosts = append(cfg.FurtherVHosts, vhost.Name)
+		}
+	}
+	return slices.Concat(firstDefinitions(&cfg), definitions)
 }
 
 // readDefinitions reads the file of definitions that the configuration names, or all files of that directory whose

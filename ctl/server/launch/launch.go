@@ -7,6 +7,7 @@ import (
 	"log/slog"
 
 	"warren/ctl/server/logtail"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/host/machine"
 	"warren/dataplane/broker/queues/flowlimits"
@@ -49,6 +50,10 @@ type Config struct {
 	// NextStart reads the configuration and the cookie as a start would now, and changes nothing. The result has no Cookie if that start
 	// would generate one. NextStart is nil if the configuration cannot be read again.
 	NextStart func() (Config, error)
+	// Opened, if not nil, is called when the node has opened its data directory and answers tools, and Ready when the node then serves. Both
+	// are called again after stop_app and start_app.
+	Opened func()
+	Ready  func(Ready)
 	// Machine is what the node runs on; nil: this computer.
 	Machine machine.Machine
 	// Features are the feature flags that the node says it supports; nil: all of this version.
@@ -63,6 +68,12 @@ type Config struct {
 	Recover *Recovery
 	// Check requests only a check of the files that a start would read.
 	Check bool
+}
+
+// Ready describes a node that has begun to serve.
+type Ready struct {
+	Listeners      []info.Listener
+	HasDefaultUser bool // the configuration's default user exists, and has the configured password
 }
 
 // Recovery is the request to make a stopped node a cluster of its own, and receives the result; see package offline.

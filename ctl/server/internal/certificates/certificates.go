@@ -54,7 +54,7 @@ func (v Inventory) All() (out []admin.Certificate) {
 	overTLS("stomp/ssl", c.STOMP.SSLListeners)
 	overTLS("mqtt/ssl", c.MQTT.SSLListeners)
 	overHTTP := func(protocol string, h config.HTTP) {
-		if h.SSL.Port != 0 {
+		if h.SSL.On() {
 			add(protocol, h.SSL.Port, h.TLS)
 		}
 	}

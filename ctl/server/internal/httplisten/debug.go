@@ -19,6 +19,7 @@ func ServeDebug(cfg launch.Config) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+	cfg.Log.Info("serving Go's profiles", "address", ln.Addr().String())
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)

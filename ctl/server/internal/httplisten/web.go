@@ -74,7 +74,7 @@ func (w *Server) FilesOf(protocol string) *clienttls.Files {
 
 // httpsFiles reads the certificates of an HTTP server. It returns nil if the server has no listener with TLS.
 func httpsFiles(cfg *config.Config, group string, h config.HTTP, log *slog.Logger) (*clienttls.Files, error) {
-	if h.SSL.Port == 0 {
+	if !h.SSL.On() {
 		return nil, nil
 	}
 	return clienttls.OpenGroup(group+".ssl", h.TLS, cfg.ClientTLS, log)
@@ -122,7 +122,7 @@ func (w *Server) Serve(group string, h config.HTTP, handler http.Handler, purpos
 	}
 	handler = withCertificateCheck(secure, handler)
 	for i, l := range []config.Listener{h.TCP, h.SSL} {
-		if l.Port == 0 {
+		if !l.On() {
 			continue
 		}
 		about := info.Listener{Node: w.cfg.Node, Interface: l.Host, Port: l.Port, Protocol: names[i], Purpose: purpose}
@@ -133,19 +133,25 @@ func (w *Server) Serve(group string, h config.HTTP, handler http.Handler, purpos
 		if i == 0 {
 			options = nil
 		}
-		w.wg.Go(func() { w.keepServing(l, options, handler, about) })
+		// Serve waits for the first attempt, so that a node which says that it is ready has its ports open.
+		tried := make(chan struct{})
+		w.wg.Go(func() { w.keepServing(l, options, handler, about, sync.OnceFunc(func() { close(tried) })) })
+		<-tried
 	}
 	return nil
 }
 
-// keepServing opens a listener and serves on it until Close. It retries after a failure, and logs only the first failure in a row.
-func (w *Server) keepServing(l config.Listener, secure *tls.Config, handler http.Handler, about info.Listener) {
+// keepServing opens a listener and serves on it until Close. It retries after a failure, and logs only the first failure in a row. It calls
+// tried after each attempt.
+func (w *Server) keepServing(l config.Listener, secure *tls.Config, handler http.Handler, about info.Listener, tried func()) {
+	defer tried()
 	log := w.cfg.Log.With("address", l.Address(), "protocol", about.Protocol)
 	for failed := false; w.ctx.Err() == nil; {
 		ln, err := w.cfg.Machine.Listen(w.ctx, net.ListenConfig{}, "tcp", l.Address())
 		if err == nil {
 			log.Info("serving HTTP")
 			w.setOpen(about, true)
+			tried()
 			err = w.serveOn(ln, secure, handler)
 			w.setOpen(about, false)
 			failed = false
@@ -155,6 +161,7 @@ func (w *Server) keepServing(l config.Listener, secure *tls.Config, handler http
 			w.setFailed(about, err)
 			failed = true
 		}
+		tried()
 		retry.Sleep(w.ctx, webRetry)
 	}
 }

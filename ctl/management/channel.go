@@ -75,13 +75,15 @@ func plainField(v any) any {
 		}
 		return out
 	case []byte:
-		return string(v)
+		return info.JSONText(string(v))
+	case string:
+		return info.JSONText(v)
 	case float32:
 		return info.JSONNumber(v)
 	case float64:
 		return info.JSONNumber(v)
 	case door.Decimal:
-		return fmt.Sprint(v)
+		return v.Float()
 	}
 	return v
 }

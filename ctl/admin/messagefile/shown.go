@@ -10,7 +10,6 @@ import (
 	"warren/dataplane/base/info"
 	"warren/dataplane/door/amqp10/convert"
 	"warren/dataplane/message/amqp10text"
-	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 	"warren/dataplane/queue/selection"
 	"warren/metadata/base/clock"
@@ -98,8 +97,13 @@ func VisibleProperties(encoded []byte) (info.JSON, error) {
 		return "", err
 	}
 	named := p.ToMap()
+	for name, value := range named {
+		if text, isText := value.(string); isText {
+			named[name] = info.JSONText(text)
+		}
+	}
 	if p.Present&property.Headers != 0 {
-		named["headers"] = selection.DisplayValue(p.Headers).(field.Table).Describe()
+		named["headers"] = p.Headers.Describe()
 	}
 	text, err := json.Marshal(named)
 	return info.JSON(text), err

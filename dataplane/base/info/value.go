@@ -2,6 +2,7 @@ package info
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // PID names a process of a node in RabbitMQ's form, <node.creation.id.serial>, which scripts parse. The zero PID means "none". Creation is
@@ -199,7 +201,7 @@ func (v Value) plain() any {
 	case KindArray:
 		return append([]Value{}, v.List...)
 	case KindLongStr, KindBinary:
-		return v.Text
+		return JSONText(v.Text)
 	case KindVoid:
 		return nil
 	}
@@ -218,6 +220,16 @@ func JSONNumber[F float32 | float64](f F) any {
 		return "-Infinity"
 	}
 	return f
+}
+
+// JSONText returns text unchanged if it is UTF-8. JSON cannot hold other bytes, so they are written in base64, in RabbitMQ's form: with a
+// prefix, and in lines of 76 characters.
+func JSONText(text string) string {
+	if utf8.ValidString(text) {
+		return text
+	}
+	lines := slices.Collect(slices.Chunk(base64.StdEncoding.AppendEncode(nil, []byte(text)), 76))
+	return "Not UTF-8, base64 is: " + string(bytes.Join(lines, []byte("\n")))
 }
 
 // appendJSON encodes v without escaping <, > and &.

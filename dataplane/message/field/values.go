@@ -3,6 +3,7 @@ package field
 import (
 	"fmt"
 	"maps"
+	"math"
 	"reflect"
 	"slices"
 
@@ -23,6 +24,9 @@ type Decimal struct {
 	Scale uint8
 	Value uint32
 }
+
+// Float returns the decimal's value. Clients take Value as signed.
+func (d Decimal) Float() float64 { return float64(int32(d.Value)) / math.Pow10(int(d.Scale)) }
 
 // Timestamp is a field value of type T: seconds since 1970.
 type Timestamp uint64
@@ -53,6 +57,8 @@ func describeValue(v any) info.Value {
 		return info.Value{Kind: info.KindFloat, Float: float64(v)}
 	case float64:
 		return info.Value{Kind: info.KindDouble, Float: v}
+	case Decimal:
+		return info.Value{Kind: info.KindDouble, Float: v.Float()}
 	case Table:
 		return info.Value{Kind: info.KindTable, Table: v.Describe()}
 	case []any:

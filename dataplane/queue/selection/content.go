@@ -78,27 +78,27 @@ func (c *content) header(name string) (text string, present bool) {
 	case []byte:
 		return string(v), true
 	}
-	if b, err := json.Marshal(DisplayValue(v)); err == nil {
+	if b, err := json.Marshal(displayValue(v)); err == nil {
 		return string(b), true
 	}
 	return fmt.Sprint(v), true
 }
 
-// DisplayValue returns a header's value as operators see it and search for it, with AMQP decimals converted to ordinary numbers.
-func DisplayValue(v any) any {
+// displayValue returns a header's value as operators see it and search for it, with AMQP decimals converted to ordinary numbers.
+func displayValue(v any) any {
 	switch v := v.(type) {
 	case field.Decimal:
-		return float64(int32(v.Value)) / math.Pow10(int(v.Scale))
+		return v.Float()
 	case field.Table:
 		out := make(field.Table, len(v))
 		for name, e := range v {
-			out[name] = DisplayValue(e)
+			out[name] = displayValue(e)
 		}
 		return out
 	case []any:
 		out := make([]any, len(v))
 		for i, e := range v {
-			out[i] = DisplayValue(e)
+			out[i] = displayValue(e)
 		}
 		return out
 	}

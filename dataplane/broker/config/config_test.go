@@ -21,7 +21,9 @@ func TestParseAccepts(t *testing.T) {
 		{"default port", "listeners.tcp.default = 5673", func(c *Config) { c.Listeners = []Listener{{Port: 5673}} }},
 		{
 			"numbered listeners in order", "listeners.tcp.10 = 5\nlisteners.tcp.2=127.0.0.1:4\nlisteners.tcp.1 = [::1]:3",
-			func(c *Config) { c.Listeners = []Listener{{Host: "::1", Port: 3}, {Host: "127.0.0.1", Port: 4}, {Host: "", Port: 5}} },
+			func(c *Config) {
+				c.Listeners = []Listener{{Host: "::1", Port: 3}, {Host: "127.0.0.1", Port: 4}, {Host: "", Port: 5}}
+			},
 		},
 		{
 			"IPv6 as RabbitMQ writes it", "listeners.tcp.1 = ::1:5672\nlisteners.tcp.2 = :::5673",
@@ -204,7 +206,7 @@ func TestParseRefuses(t *testing.T) {
 		{"warren.internode.address = host:0", `f:1: warren.internode.address: "host:0" cannot be dialled: name a port between 1 and 65535`},
 		{"listeners.tcp.1 = ::g:5", `f:1: listeners.tcp.1: "::g:5" is not PORT or ADDRESS:PORT`},
 		{"listeners.tcp.1 = 5\nlisteners.tcp.2 = 5", `f:2: listeners.tcp.2: :5 already has a listener`},
-		{"loopback_users.guest = no", `f:1: loopback_users.guest: "no" is neither true nor false`},
+		{"default_user_tags.a = no", `f:1: default_user_tags.a: "no" is neither true nor false`},
 		{"cluster_formation.peer_discovery_backend = mdns", `f:1: cluster_formation.peer_discovery_backend: "mdns" is not supported; use classic_config, dns or k8s`},
 		{"cluster_formation.classic_config.nodes.1 = rabbit", `f:1: cluster_formation.classic_config.nodes.1: "rabbit" is not a node name (name@host)`},
 		{"cluster_formation.classic_config.nodes.1 = a@b\ncluster_formation.classic_config.nodes.2 = a@b", `f:2: cluster_formation.classic_config.nodes.2: a@b is listed twice`},

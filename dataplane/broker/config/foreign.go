@@ -245,7 +245,7 @@ func findForeign(table []foreignKey, parts []string) (f foreignKey, ok bool) {
 // setForeign ignores a foreign key with a warning, or refuses it.
 func (p *parser) setForeign(f foreignKey, s Setting) {
 	switch {
-	case f.harmless == nil || slices.Contains(f.harmless, s.Value):
+	case f.harmless == nil || slices.Contains(f.harmless, lowerBool(s.Value)):
 		p.warn("%s has no effect: %s", safeKeyName(s.Key), f.why)
 	case len(f.harmless) == 0: // the value may be a secret
 		p.failIfUsed(s.Key, "%s is not supported: %s; remove the line", safeKeyName(s.Key), f.why)

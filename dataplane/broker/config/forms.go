@@ -212,17 +212,17 @@ func secret() form[Secret] {
 
 func word(words ...string) form[string] {
 	return form[string]{func(s string) (string, error) {
-		if !slices.Contains(words, s) {
+		if !slices.Contains(words, lowerBool(s)) {
 			return "", fmt.Errorf("%q is not one of %s", clip(s), strings.Join(words, ", "))
 		}
-		return s, nil
+		return lowerBool(s), nil
 	}, always[string]}
 }
 
 // synonym is f with another name for one of its values.
 func synonym(f form[string], other, value string) form[string] {
 	return form[string]{func(s string) (string, error) {
-		if s == other {
+		if lowerBool(s) == other {
 			return value, nil
 		}
 		return f.read(s)
@@ -232,6 +232,7 @@ func synonym(f form[string], other, value string) form[string] {
 // twoWords is a flag that is written as one of two words.
 func twoWords(off, on string) form[bool] {
 	return form[bool]{func(s string) (bool, error) {
+		s = lowerBool(s)
 		if s != off && s != on {
 			return false, fmt.Errorf("%q is neither %s nor %s", clip(s), off, on)
 		}

@@ -182,7 +182,7 @@ func frameMax() form[uint32] {
 func consumerTimeout() form[time.Duration] {
 	f := whole(time.Millisecond, time.Millisecond, 100*365*day)
 	return form[time.Duration]{func(s string) (time.Duration, error) {
-		if s == "undefined" || s == "false" || s == "infinity" {
+		if s == "undefined" || lowerBool(s) == "false" || s == "infinity" {
 			return 0, nil
 		}
 		return f.read(s)

@@ -73,7 +73,7 @@ func (l Log) WithoutOwnLevels() Log {
 
 // setLogFile sets log.file. The value is a name, or false for no file even if log.dir is set.
 func (p *parser) setLogFile(_, value string) error {
-	p.noLogFile = value == "false"
+	p.noLogFile = lowerBool(value) == "false"
 	p.c.Log.File = ""
 	if !p.noLogFile {
 		p.c.Log.File = value

@@ -18,7 +18,7 @@ func loopbackKeys() []key {
 			name: users.name,
 			set: func(p *parser, name, text string) error {
 				p.guestListed = p.guestListed || name == guest
-				return users.set(p, name, text)
+				return users.set(p, name, p.loopbackValue(name, text))
 			},
 			show: func(s *settings, c *Config) {
 				users.show(s, c)
@@ -27,6 +27,21 @@ func loopbackKeys() []key {
 		},
 		value("warren.guest_from_private_networks", func(c *Config) *bool { return &c.PrivateGuest }, optional(flag())),
 	}
+}
+
+// loopbackValue returns the value of loopback_users.NAME as true or false. RabbitMQ takes any other word for false, so files with such lines
+// are in use. Warren does the same, except that only an explicit false admits guest from other hosts.
+func (p *parser) loopbackValue(name, text string) string {
+	if _, err := parseBool(text); err == nil {
+		return text
+	}
+	key := safeKeyName("loopback_users." + name)
+	if name == guest {
+		p.warn("%s: %q is neither true nor false, so guest may log in only from this host; write true or false", key, clip(text))
+		return "true"
+	}
+	p.warn("%s: %q is neither true nor false, so the line restricts nobody, as in RabbitMQ; write loopback_users.NAME = true", key, clip(text))
+	return "false"
 }
 
 // finishLoopback lets warren.guest_from_private_networks apply only if the default user is guest, and loopback_users does not mention

@@ -73,8 +73,17 @@ func parseFraction(text string, limit float64) (float64, error) {
 	return f, nil
 }
 
+// lowerBool returns true, false, on and off in lower case, however they are written. Any other text stays as it is.
+func lowerBool(text string) string {
+	switch lower := strings.ToLower(text); lower {
+	case "true", "false", "on", "off":
+		return lower
+	}
+	return text
+}
+
 func parseBool(text string) (bool, error) {
-	switch text {
+	switch lowerBool(text) {
 	case "true", "on":
 		return true, nil
 	case "false", "off":

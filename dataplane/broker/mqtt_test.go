@@ -512,6 +512,8 @@ func TestMQTTBadInputEndsOnlyItsConnection(t *testing.T) {
 				t.Errorf("after %+v: %v", bad, err)
 			}
 		}
+		// As in RabbitMQ, the limit counts what follows a packet's length: here a topic, an identifier and no properties in six bytes.
+		n[0].device(hello{}).put(note("$", strings.Repeat("x", 100_000-6), 1))
 		hoarder := n[0].device(hello{})
 		for range 1024 {
 			hoarder.must(note("$a", "", 2), packet.PubRec)

@@ -2,12 +2,12 @@
 
 ##@ Comparisons with RabbitMQ and foreign clients
 .PHONY: compare compare-generated compare-adopt compare-adopt-large compare-mqtt compare-stomp compare-ctl compare-amqp compare-amqp10 \
-	compare-frameworks compare-ledgers compare-streams compare-amqp091 compare-prometheus compare-management
+	compare-frameworks compare-ledgers compare-streams compare-amqp091 compare-prometheus compare-management compare-suites
 
 # The comparisons start RabbitMQ as `make bench` does. PEER_VERSION= selects another release than 3.13.7. The short
 # ones come first. compare-adopt-large and compare-streams are measurements of an hour each, and run by themselves.
 compare: ## all comparisons with a live RabbitMQ cluster, and a table of their results
-	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,amqp091 prometheus management frameworks ledgers amqp amqp10 ctl generated stomp mqtt adopt)
+	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,amqp091 suites prometheus management frameworks ledgers amqp amqp10 ctl generated stomp mqtt adopt)
 
 # SCRIPTS= is how many, SEED= the first, NODES= the sizes of Warren's clusters.
 compare-generated: ## play random scripts on RabbitMQ and Warren, and shrink those that differ
@@ -49,6 +49,9 @@ compare-streams: build ## measure streams beside RabbitMQ's, and one of MESSAGES
 
 compare-amqp091: build ## run the Go client's own tests against Warren (needs port 15672)
 	$(GO) test -tags compare -timeout 20m -count=1 -v -run TestGoClient ./integration/compare
+
+compare-suites: build ## run the own tests of AMQPStorm, rabbitpy and aiorabbit on both brokers (needs Python with venv, and ports 5672 and 15672)
+	$(GO) test -tags compare -timeout 60m -count=1 -v -run TestLibrarySuites ./integration/compare
 
 compare-prometheus: build ## check the packaged alerts and dashboard with a Prometheus server (Debian's package prometheus)
 	.ci/need prometheus

@@ -105,3 +105,20 @@ func TestLargeMessagesDoNotWaitForEachOther(t *testing.T) {
 		t.Errorf("%d bytes are still counted", used)
 	}
 }
+
+// Some libraries cut a body into pieces of frame_max bytes, although a frame has eight more.
+func TestFramesMayExceedFrameMaxByTheirOverhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, r := pipe(t, newFakeBroker(), Config{}, usualTune)
+		r.openChannel(1)
+		r.send(1, &codec.QueueDeclare{Queue: "q"})
+		expect[*codec.QueueDeclareOk](r)
+		full := make([]byte, usualTune.FrameMax)
+		publishParts(r, full)
+		publishParts(r, full, full, full[:1])
+		r.send(1, &codec.QueueDeclare{Queue: "q", Passive: true})
+		if m := expect[*codec.QueueDeclareOk](r); m.MessageCount != 2 {
+			t.Errorf("%d messages have arrived", m.MessageCount)
+		}
+	})
+}

@@ -268,7 +268,7 @@ func TestBadFrames(t *testing.T) {
 		{"frame type", []byte{9, 0, 1, 0, 0, 0, 0, 0xCE}, 501, "{invalid_frame_type,9}"},
 		{"frame end", badEnd, 501, "{invalid_frame_end_marker,0}"},
 		{"oversize", []byte{3, 0, 1, 0xff, 0xff, 0xff, 0xff}, 501, "{frame_too_large,4294967295,131064}"},
-		{"one too large", []byte{3, 0, 1, 0, 1, 0xff, 0xf9}, 501, "{frame_too_large,131065,131064}"},
+		{"one too large", []byte{3, 0, 1, 0, 2, 0, 1}, 501, "{frame_too_large,131073,131064}"},
 		{"unknown method", []byte{1, 0, 1, 0, 0, 0, 4, 0, 60, 0, 99, 0xCE}, 501, "cannot decode a method of class 60, id 99"},
 		{"short method", []byte{1, 0, 1, 0, 0, 0, 5, 0, 60, 0, 10, 1, 0xCE}, 501, "cannot decode basic.qos"},
 		{"short publish", []byte{1, 0, 1, 0, 0, 0, 5, 0, 60, 0, 40, 1, 0xCE}, 501, "cannot decode"},

@@ -155,8 +155,8 @@ func (c *conn) checkHead(h packet.Head) error {
 	case h.Type == packet.Publish:
 		limit, setting = c.maxPacket(), "mqtt.max_packet_size_authenticated or max_message_size"
 	}
-	if h.Whole() > limit {
-		return packet.Errorf(packet.TooLarge, "%v has %d bytes, more than %s allows (%d)", h.Type, h.Whole(), setting, limit)
+	if h.Size > limit { // as in RabbitMQ, the packet's first bytes with its type and length do not count
+		return packet.Errorf(packet.TooLarge, "%v has %d bytes, more than %s allows (%d)", h.Type, h.Size, setting, limit)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@
 import struct
 import time
 
+import edges  # noqa: F401 (registers its scenarios)
 from scenarios import main, say, scenario
 from wire import (Wire, boolean, capabilities, declare, frame, header, long, method, publish, short, table, text)
 

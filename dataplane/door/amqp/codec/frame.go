@@ -54,7 +54,8 @@ func (r *FrameReader) Next() (Frame, error) {
 	default:
 		return f, door.Errorf(door.FrameError, "type %d, octets = <<>>: {invalid_frame_type,%d}", f.Type, f.Type)
 	}
-	if f.Size > r.Max-FrameOverhead {
+	// By the standard, frame-max includes FrameOverhead. Several client libraries forget that, and RabbitMQ allows for their mistake.
+	if f.Size > r.Max {
 		return f, door.Errorf(door.FrameError, "type %d, all octets = <<>>: {frame_too_large,%d,%d}", f.Type, f.Size, r.Max-FrameOverhead)
 	}
 	return f, nil

@@ -13,9 +13,6 @@ type Head struct {
 	Size  int
 }
 
-// Whole returns the size of the packet including its fixed header.
-func (h Head) Whole() int { return 1 + len(appendVarint(make([]byte, 0, 4), uint32(h.Size))) + h.Size }
-
 // ReadHead reads a fixed header. It returns io.EOF only between packets.
 func ReadHead(from io.ByteReader) (Head, error) {
 	first, err := from.ReadByte()

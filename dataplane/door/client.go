@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/network/certhint"
+	"warren/dataplane/base/network/receivebuffer"
 	"warren/dataplane/door/incoming"
 	"warren/dataplane/door/outgoing"
 	"warren/metadata/base/clock"
@@ -81,6 +82,7 @@ func newClient(d *Acceptor, nc net.Conn, local *User) *Client {
 		Info: ConnectionInfo{ID: id, Remote: nc.RemoteAddr(), Local: nc.LocalAddr()}, LocalUser: local,
 		door: d, connected: clock.Read(d.cfg.Clock).Real, returnTicket: func() {},
 	}
+	c.Socket.buffer = d.receiveBuffers.Open(receivebuffer.Descriptor(func(f func(int)) { withDescriptor(nc, f) }))
 	// The account tracks the socket's spooled output as well as the messages that the protocol holds.
 	c.Held = d.cfg.Memory.Pager.Open(c.Socket.spoolConn)
 	c.Context, c.cancel = context.WithCancelCause(context.Background())

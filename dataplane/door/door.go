@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/dataplane/base/network/receivebuffer"
 	"warren/dataplane/door/incoming"
 	"warren/metadata/base/retry"
 )
@@ -39,16 +40,17 @@ var ErrClosed = errors.New("the server is closed")
 
 // Acceptor accepts connections and serves a Backend over them. Its methods may be called from any goroutine.
 type Acceptor struct {
-	cfg           Config
-	backend       Backend
-	nextID        atomic.Uint64
-	alarm         atomic.Pointer[alarm]             // nil unless the node blocks publishers
-	vhostAlarms   atomic.Pointer[map[string]*alarm] // see BlockVHosts
-	wg            sync.WaitGroup                    // connections and watchDeliveries
-	over          chan struct{}                     // closed by Shutdown
-	pendingLogins pendingLogins
-	intake        *incoming.Intake
-	ended         atomic.Uint64 // counts the connections that have ended and freed a descriptor
+	cfg            Config
+	backend        Backend
+	nextID         atomic.Uint64
+	alarm          atomic.Pointer[alarm]             // nil unless the node blocks publishers
+	vhostAlarms    atomic.Pointer[map[string]*alarm] // see BlockVHosts
+	wg             sync.WaitGroup                    // connections and watchDeliveries
+	over           chan struct{}                     // closed by Shutdown
+	pendingLogins  pendingLogins
+	intake         *incoming.Intake
+	receiveBuffers *receivebuffer.Budget
+	ended          atomic.Uint64 // counts the connections that have ended and freed a descriptor
 
 	evicted          atomic.Int64 // silent connections that were closed since the last log line about them
 	evictionLoggedAt atomic.Int64 // when that line was logged, in ns since 1970
@@ -78,11 +80,12 @@ func New(cfg Config, b Backend) *Acceptor {
 	cfg = cfg.withDefaults()
 	return &Acceptor{
 		cfg: cfg, backend: b,
-		over:          make(chan struct{}),
-		pendingLogins: newPendingLogins(),
-		intake:        cfg.Memory.intake(cfg.MaxMessageSize),
-		listeners:     make(map[net.Listener]struct{}),
-		clients:       make(map[uint64]*Client),
+		over:           make(chan struct{}),
+		pendingLogins:  newPendingLogins(),
+		intake:         cfg.Memory.intake(cfg.MaxMessageSize),
+		receiveBuffers: receivebuffer.NewBudget(cfg.Memory.receiveBufferLimit),
+		listeners:      make(map[net.Listener]struct{}),
+		clients:        make(map[uint64]*Client),
 	}
 }
 

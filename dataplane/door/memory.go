@@ -36,6 +36,13 @@ const (
 	maxUnsentBytes      = 64 << 10
 )
 
+// minReceiveBuffers lets one distant client of the smallest node use the largest receive buffer that Linux gives by default.
+const minReceiveBuffers = 32 << 20
+
+// receiveBufferLimit returns by how many bytes the kernel may enlarge the receive buffers of all clients together. Those buffers hold
+// messages that are still arriving, so they get as much memory as the pool for such messages.
+func (m MemoryPlan) receiveBufferLimit() int64 { return max(m.Incoming.Limit(), minReceiveBuffers) }
+
 func (m MemoryPlan) withDefaults() MemoryPlan {
 	if m.Incoming == nil {
 		m.Incoming = memory.NewPool(128 << 20)
@@ -98,6 +105,7 @@ func (c *Client) cleanUp() {
 		c.AwaitSent(ctx)
 	}
 	c.Abort()
+	c.Socket.buffer.Close()
 	c.Socket.spoolConn.Wait()
 }
 

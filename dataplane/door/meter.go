@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"warren/dataplane/base/network/receivebuffer"
 	"warren/dataplane/base/network/socket"
 	"warren/dataplane/door/outgoing"
 )
@@ -24,8 +25,9 @@ type Traffic struct {
 // temporary file for output that the client is slow to read.
 type Meter struct {
 	net.Conn
-	data, out                     net.Conn       // the connections that Read and Write use
-	spoolConn                     *outgoing.Conn // the layer that spools output
+	data, out                     net.Conn               // the connections that Read and Write use
+	spoolConn                     *outgoing.Conn         // the layer that spools output
+	buffer                        *receivebuffer.Account // bounds the kernel's receive buffer; may be nil
 	received, reads, sent, writes atomic.Uint64
 }
 
@@ -94,6 +96,7 @@ func (m *Meter) Read(b []byte) (int, error) {
 	if n > 0 {
 		m.received.Add(uint64(n))
 		m.reads.Add(1)
+		m.buffer.NoteRead(n)
 	}
 	return n, err
 }

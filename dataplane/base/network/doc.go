@@ -5,5 +5,6 @@
 //   - connlimit: the limit on the connections to a public listener.
 //   - webhost: the check of a web request's host name against DNS rebinding.
 //   - certhint: advice on certificates that RabbitMQ accepts and Go refuses.
+//   - receivebuffer: the limit on the memory in the kernel's receive buffers.
 //   - socket: reads and writes of TCP connections that bypass Go's scheduler.
 package network

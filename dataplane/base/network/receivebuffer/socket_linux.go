@@ -1,0 +1,61 @@
+package receivebuffer
+
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Descriptor is the Socket of a TCP connection. It calls f with the connection's file descriptor, unless there is none or it is closed.
+// Its methods ignore errors, which mean that the connection is closed or not TCP.
+type Descriptor func(f func(fd int))
+
+// Size implements Socket.
+func (d Descriptor) Size() (bytes int64) {
+	d(func(fd int) {
+		if size, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF); err == nil {
+			bytes = int64(size)
+		}
+	})
+	return bytes
+}
+
+// RoundTrip implements Socket.
+func (d Descriptor) RoundTrip() (shortest time.Duration) {
+	d(func(fd int) {
+		if about, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			shortest = time.Duration(about.Min_rtt) * time.Microsecond
+		}
+	})
+	return shortest
+}
+
+// Shrink implements Socket. The kernel doubles the value of SO_RCVBUF, after it has lowered the value to net.core.rmem_max.
+func (d Descriptor) Shrink(bytes int64) {
+	d(func(fd int) { setOption(fd, unix.SO_RCVBUF, bytes/2) })
+}
+
+// Enlarge implements Socket. SO_RCVBUF cannot exceed net.core.rmem_max, which is often only 208 KiB. But while the size is not locked, the
+// kernel makes room for the bytes that SO_RCVLOWAT asks for, and keeps that room. Payload takes at least about half of a buffer. Linux
+// before 5.14 cannot unlock the size, so SO_RCVBUF alone acts there.
+func (d Descriptor) Enlarge(bytes int64, free bool) {
+	d(func(fd int) {
+		// The kernel may have lowered its limit on the window while the buffer was small.
+		defer func() { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, int(bytes)) }()
+		setOption(fd, unix.SO_RCVBUF, bytes/2)
+		locks, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK)
+		if err != nil {
+			return
+		}
+		setOption(fd, unix.SO_BUF_LOCK, int64(locks&^unix.SOCK_RCVBUF_LOCK))
+		setOption(fd, unix.SO_RCVLOWAT, bytes/2)
+		setOption(fd, unix.SO_RCVLOWAT, 1)
+		if !free {
+			setOption(fd, unix.SO_BUF_LOCK, int64(locks))
+		}
+	})
+}
+
+func setOption(fd, option int, value int64) {
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, option, int(value))
+}

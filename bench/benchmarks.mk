@@ -1,7 +1,7 @@
 # The benchmarks. The Makefile includes this file.
 
 ##@ Benchmarks
-.PHONY: bench bench-full bench-rates bench-volumes bench-growth bench-parts bench-perftest bench-amqp10 bench-mqtt
+.PHONY: bench bench-full bench-rates bench-volumes bench-growth bench-start bench-parts bench-perftest bench-amqp10 bench-mqtt
 
 # Takes about an hour. Compares with RabbitMQ 3.13.7 and 4.2.5, which bench/peer/rabbitmq-cluster installs (micromamba) and starts;
 # BENCH_PEER= (empty) measures Warren alone. The clusters live in .warren/. Nothing else should run meanwhile. If a measurement fails, the
@@ -29,6 +29,9 @@ bench-volumes: build bin/slow-volume ## measure on imitated cloud volumes, as ro
 bench-growth: build ## measure clusters with more and more queues, connections, …, and write docs/benchmarks/growth.md
 	bin/warren-bench growth -z 2 --warmup 1 -q 500 --pictures docs/benchmarks/pictures $(if $(BENCH_PEER),--peer $(BENCH_PEER)) > bin/growth.md
 	mv bin/growth.md docs/benchmarks/growth.md
+
+bench-start: build ## time a lone node from its start to its first confirm, beside RabbitMQ 3.13.7 and 4.2.5, and print a table
+	bin/warren-bench start --runs 5 $(if $(BENCH_PEER),--peer rabbitmq --peer rabbitmq4)
 
 bench-parts: ## run the Go benchmarks of single packages
 	$(GO) test -run '^$$' -bench . -benchmem ./dataplane/... ./metadata/...

@@ -47,6 +47,17 @@ func ReleaseNamed(name string) (Release, bool) {
 	return Releases[i], true
 }
 
+// scriptEnv returns the peer script's variables for the release, and the release's own base port.
+func (r Release) scriptEnv(dir string, basePort int) (env []string, ownBasePort int) {
+	dir, basePort = filepath.Join(dir, r.Subdirectory), basePort+r.PortOffset
+	// All these clusters use the same node names, so each needs a name server of its own.
+	env = []string{"DIR=" + dir, "BASE_PORT=" + strconv.Itoa(basePort), "ERL_EPMD_PORT=" + strconv.Itoa(basePort+epmdOffset)}
+	if r.Version != "" {
+		env = append(env, "PEER_VERSION="+r.Version)
+	}
+	return env, basePort
+}
+
 // rabbitmq is a Cluster of RabbitMQ nodes on this machine, which a shell script starts and controls.
 type rabbitmq struct {
 	ctl
@@ -63,12 +74,7 @@ type rabbitmq struct {
 // RabbitMQ starts (or, if it runs already, uses) a RabbitMQ cluster through the peer script. The script's directory and ports
 // are its own, from basePort on.
 func RabbitMQ(ctx context.Context, release Release, script, dir string, nodes, basePort int) (Cluster, error) {
-	dir, basePort = filepath.Join(dir, release.Subdirectory), basePort+release.PortOffset
-	// All these clusters use the same node names, so each needs a name server of its own.
-	env := []string{"DIR=" + dir, "BASE_PORT=" + strconv.Itoa(basePort), "ERL_EPMD_PORT=" + strconv.Itoa(basePort+epmdOffset)}
-	if release.Version != "" {
-		env = append(env, "PEER_VERSION="+release.Version)
-	}
+	env, basePort := release.scriptEnv(dir, basePort)
 	r := &rabbitmq{name: release.Name, policies: map[string]string{}, script: script, ctl: ctl{argv: []string{script, "ctl", "1"}, env: env}}
 	r.noMirrors = !release.Mirrors
 	if err := r.status(ctx); err == nil && len(r.pids) == nodes {

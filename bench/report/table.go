@@ -189,7 +189,7 @@ func columnsFor(measurement string) []column {
 }
 
 // median returns the median of the runs, with the smallest and the largest value.
-func median(runs []*measure.Result, value func(*measure.Result) float64) (mid, least, most float64) {
+func median[Run any](runs []Run, value func(Run) float64) (mid, least, most float64) {
 	var v []float64
 	for _, r := range runs {
 		v = append(v, value(r))

@@ -44,7 +44,7 @@ func TestWrongUsage(t *testing.T) {
 		"throughput -c 0", "throughput -s 3", "throughput -f durable", "throughput -A 9 -q 3", "latency -A 2", "throughput --connect x",
 		"failover --failure fire", "throughput extra", "dance", "", "throughput --no-such-flag", "sync --depth many", "throughput -z 0",
 		"report", "throughput --peer kafka --no-warren", "throughput --client pika", "sync --chain", "throughput --chain --queues 2",
-		"failover --fill-once", "growth --peer rabbitmq4", "everyday dance",
+		"failover --fill-once", "growth --peer rabbitmq4", "everyday dance", "start --no-warren --peer kafka",
 	} {
 		var stderr bytes.Buffer
 		if code := Run(t.Context(), strings.Fields(args), io.Discard, &stderr); code != exitUsage || stderr.Len() == 0 {

@@ -68,6 +68,7 @@ var usage = `usage: warren-bench MEASUREMENT [flags]
   failover     kill (--failure kill), stop (stop) or suspend (partition) the master's node under load, or suspend a mirror's
   sync         synchronise a queue's mirrors under load
   rolling      stop and start every node in turn under load
+  start        time a lone node from the start of its process to its first confirm
   everyday     connect, declare, subscribe, poll, … with the public client; takes names of loads
   growth       measure clusters with more and more queues, connections, …, and print a page; takes names of curves
   chain        measure bare processes that pass messages on, sync them and acknowledge: what is possible on this machine

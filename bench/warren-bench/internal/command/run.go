@@ -63,7 +63,7 @@ func dispatch(ctx context.Context, p *pool, measurement string, args []string, s
 		return runSuite(ctx, args, stdout, stderr)
 	case chainNode:
 		return serveChain(args, stdout, stderr)
-	case "report", "ring", "chain", "growth", "everyday":
+	case "report", "ring", "chain", "growth", "everyday", "start":
 	case "help", "-h", "--help":
 		fmt.Fprint(stdout, usage)
 		return nil
@@ -84,6 +84,8 @@ func dispatch(ctx context.Context, p *pool, measurement string, args []string, s
 	switch measurement {
 	case "growth":
 		return s.growth(ctx)
+	case "start":
+		return s.startTimes(ctx)
 	case "chain":
 		return s.runChain(ctx)
 	}

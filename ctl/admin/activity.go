@@ -21,6 +21,10 @@ type NodeActivity struct {
 	Traffic []info.Traffic       `json:"traffic"`
 	Sizes   info.Sizes           `json:"sizes"`  // published messages by the size of their bodies
 	Deaths  []info.DiscardCounts `json:"deaths"` // dropped and dead-lettered messages, by queue type and cause
+	// Total, Sockets and Discards count since the node's start, whether or not the virtual hosts, connections and queues still exist.
+	Total    info.Messages     `json:"total"`
+	Sockets  info.SocketCounts `json:"sockets"`
+	Discards info.Discards     `json:"discards"`
 	// AbandonedLetters is how many dead letters were deleted with their queues.
 	AbandonedLetters uint64 `json:"abandoned_letters,omitempty"`
 	// ExpiredWithQueues is how many messages were deleted because their queues expired.

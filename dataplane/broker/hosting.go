@@ -285,6 +285,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	server.OnMissedHeartbeats = func(vhost, client string, silence time.Duration) {
 		n.Events.Publish("connection.heartbeats.missed", "node", n.cfg.Node, "vhost", vhost, "client", client, "silence", silence.String())
 	}
+	server.Sockets = &n.Traffic.Sockets
 	server.AwaitAwake = inc.stall.await
 	server.CheckCertificate = n.listeners.CheckCertificate
 	server.ClusterName = func() (name string) {

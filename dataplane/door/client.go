@@ -78,7 +78,7 @@ type Client struct {
 func newClient(d *Acceptor, nc net.Conn, local *User) *Client {
 	id := d.nextID.Add(1)
 	c := &Client{
-		Socket: newMeter(nc), Log: d.cfg.Logger.With("connection", id, "remote", nc.RemoteAddr().String()),
+		Socket: newMeter(nc, d.cfg.Sockets), Log: d.cfg.Logger.With("connection", id, "remote", nc.RemoteAddr().String()),
 		Info: ConnectionInfo{ID: id, Remote: nc.RemoteAddr(), Local: nc.LocalAddr()}, LocalUser: local,
 		door: d, connected: clock.Read(d.cfg.Clock).Real, returnTicket: func() {},
 	}

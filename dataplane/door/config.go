@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"warren/dataplane/base/info/traffic"
 	"warren/metadata/base/clock"
 )
 
@@ -30,6 +31,8 @@ type Config struct {
 	RefusalDelay     time.Duration // how long a connection stays open after a refused login; default 3 s
 	Logger           *slog.Logger  // default slog.Default()
 	Memory           MemoryPlan
+	// Sockets counts the traffic of all connections. It may be nil if nobody reads the counts.
+	Sockets *traffic.Sockets
 	// Clock provides the time for message expiry and for the timestamps of messages and connections. The default is this machine's clock.
 	Clock clock.Source
 	// QueueTimeout, if not nil, returns the consumer timeout of the queue that a delivery's Token.Ref identifies. If ok is true, it
@@ -76,6 +79,9 @@ func (c Config) withDefaults() Config {
 	c.Memory = c.Memory.withDefaults()
 	if c.Clock == nil {
 		c.Clock = clock.Standalone(time.Now)
+	}
+	if c.Sockets == nil {
+		c.Sockets = &traffic.Sockets{}
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()

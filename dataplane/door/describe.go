@@ -68,12 +68,12 @@ func (c *Client) Describe() Description {
 
 // brief describes the connection and its channels, without the client's properties and the protocol's details.
 func (c *Client) brief() Description {
-	traffic := c.Socket.traffic()
+	traffic := c.Socket.own.Counts()
 	d := Description{ConnectionInfo: c.Info, Session: c.Session, Info: info.Connection{
 		User: c.Info.User.Name, VHost: c.Info.VHost, State: "running", Mechanism: c.Info.Mechanism, FrameMax: c.Info.FrameMax,
 		ChannelMax: c.Info.ChannelMax, Heartbeat: c.Info.HeartbeatSeconds, ConnectedAt: int64(c.connected),
 		Received: traffic.Received, Reads: traffic.Reads, Sent: traffic.Sent,
-		Writes: traffic.Writes, Pending: traffic.Pending, Protocol: c.Info.Protocol,
+		Writes: traffic.Writes, Pending: pending(c.Socket.Conn), Protocol: c.Info.Protocol,
 	}}
 	d.Info.PeerHost, d.Info.PeerPort = hostPort(c.Info.Remote)
 	d.Info.Host, d.Info.Port = hostPort(c.Info.Local)

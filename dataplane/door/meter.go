@@ -4,37 +4,31 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
-	"sync/atomic"
 	"syscall"
 	"time"
 
+	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/base/network/receivebuffer"
 	"warren/dataplane/base/network/socket"
 	"warren/dataplane/door/outgoing"
 )
 
-// Traffic counts the octets of a connection, without the overhead of TLS, and the reads and writes that carried them. Pending is the number
-// of octets in the kernel that the peer has not acknowledged, or 0 if the system does not report it.
-type Traffic struct {
-	Received, Reads uint64
-	Sent, Writes    uint64
-	Pending         uint64
-}
-
 // Meter is a client's socket, with counters of its traffic. Its writes pass through an outgoing.Conn, which can divert them to the spool, a
 // temporary file for output that the client is slow to read.
 type Meter struct {
 	net.Conn
-	data, out                     net.Conn               // the connections that Read and Write use
-	spoolConn                     *outgoing.Conn         // the layer that spools output
-	buffer                        *receivebuffer.Account // bounds the kernel's receive buffer; may be nil
-	received, reads, sent, writes atomic.Uint64
+	data, out net.Conn               // the connections that Read and Write use
+	spoolConn *outgoing.Conn         // the layer that spools output
+	buffer    *receivebuffer.Account // bounds the kernel's receive buffer; may be nil
+	// own counts the traffic of this connection, and total that of all the node's connections.
+	own   traffic.Sockets
+	total *traffic.Sockets
 }
 
 // newMeter wraps an accepted connection. A plain socket gets a new outgoing.Conn. With TLS or a WebSocket that layer has to lie
 // beneath, where the listener has put it, so newMeter looks for it there.
-func newMeter(nc net.Conn) *Meter {
-	m := &Meter{Conn: nc, data: socket.Wrap(nc)}
+func newMeter(nc net.Conn, total *traffic.Sockets) *Meter {
+	m := &Meter{Conn: nc, data: socket.Wrap(nc), total: total}
 	m.spoolConn = outgoing.Wrap(m.data)
 	_, secure := nc.(*tls.Conn)
 	if _, web := nc.(upgrader); !secure && !web {
@@ -94,9 +88,9 @@ func (m *Meter) awaitSent(stop <-chan struct{}) {
 func (m *Meter) Read(b []byte) (int, error) {
 	n, err := m.data.Read(b)
 	if n > 0 {
-		m.received.Add(uint64(n))
-		m.reads.Add(1)
 		m.buffer.NoteRead(n)
+		m.own.CountRead(uint64(n))
+		m.total.CountRead(uint64(n))
 	}
 	return n, err
 }
@@ -105,8 +99,8 @@ func (m *Meter) Read(b []byte) (int, error) {
 func (m *Meter) Write(b []byte) (int, error) {
 	n, err := m.out.Write(b)
 	if n > 0 {
-		m.sent.Add(uint64(n))
-		m.writes.Add(1)
+		m.own.CountWrite(uint64(n))
+		m.total.CountWrite(uint64(n))
 	}
 	return n, err
 }
@@ -129,20 +123,14 @@ func (m *Meter) writeParts(parts net.Buffers) (err error) {
 		n, err = parts.WriteTo(c)
 	}
 	if n > 0 {
-		m.sent.Add(uint64(n))
-		m.writes.Add(1)
+		m.own.CountWrite(uint64(n))
+		m.total.CountWrite(uint64(n))
 	}
 	return err
 }
 
-// traffic returns the connection's counters.
-func (m *Meter) traffic() Traffic {
-	return Traffic{
-		Received: m.received.Load(), Reads: m.reads.Load(), Sent: m.sent.Load(), Writes: m.writes.Load(), Pending: pending(m.Conn),
-	}
-}
-
-// pending returns the number of written bytes that the peer has not acknowledged, or 0 if the connection is closed or not TCP.
+// pending returns the number of written bytes that the peer has not acknowledged, or 0 if the connection is closed or not TCP, or
+// the system does not report it.
 func pending(nc net.Conn) (n uint64) {
 	withDescriptor(nc, func(fd int) {
 		n = unacknowledged(fd)

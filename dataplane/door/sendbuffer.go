@@ -91,7 +91,7 @@ func (b *SendBuffer) Send(frame string) {
 }
 
 // Writes returns the number of non-empty writes to the socket.
-func (b *SendBuffer) Writes() uint64 { return b.socket.writes.Load() }
+func (b *SendBuffer) Writes() uint64 { return b.socket.own.Counts().Writes }
 
 // Err returns the error of the first failed write, or nil.
 func (b *SendBuffer) Err() error { return b.err }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"warren/dataplane/base/info/traffic"
 )
 
 // writes is a connection that keeps each write, until it is broken.
@@ -25,7 +27,7 @@ func (w *writes) Write(b []byte) (int, error) {
 
 func TestSendBufferGathersSmallBodiesOnly(t *testing.T) {
 	socket := &writes{}
-	b := NewSendBuffer(newMeter(socket))
+	b := NewSendBuffer(newMeter(socket, new(traffic.Sockets)))
 	b.Begin()
 	small, large := strings.Repeat("s", directSize-1), strings.Repeat("l", directSize)
 	for _, body := range []string{small, small, small, "a", large, "b"} {
@@ -42,7 +44,7 @@ func TestSendBufferGathersSmallBodiesOnly(t *testing.T) {
 func TestSendBufferWritesNothingAfterAFailure(t *testing.T) {
 	broken := errors.New("broken")
 	socket := &writes{broken: broken}
-	b := NewSendBuffer(newMeter(socket))
+	b := NewSendBuffer(newMeter(socket, new(traffic.Sockets)))
 	b.Send("first")
 	socket.broken = nil
 	b.Begin()

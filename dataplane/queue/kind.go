@@ -73,7 +73,7 @@ func (p *Process) finishQuarantineReturn(seq uint64, m *message.Message) {
 	// purged messages, but may have sent this one before it knew of that purge.
 	if p.purgedEpoch == p.epoch {
 		p.remove([]backingqueue.Range{{First: seq, Last: seq}}, ReasonPurged)
-		p.stats.discards.Purged++
+		p.countPurged(1)
 		return
 	}
 	p.attempts.markInDoubt([]backingqueue.Range{{First: seq, Last: seq}})

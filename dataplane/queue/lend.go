@@ -102,7 +102,7 @@ func (p *Process) Discard(seqs []uint64, moved bool) Barrier {
 		rs = addRange(rs, seq)
 	}
 	if !moved {
-		p.stats.discards.Purged += uint64(len(seqs))
+		p.countPurged(len(seqs))
 	}
 	p.remove(rs, ReasonTaken)
 	return p.Barrier()

@@ -38,7 +38,7 @@ type Options struct {
 	Attempts AttemptMarker
 	// Altered says that the queue's declaration has been changed since its creation, so it may not always have counted attempts.
 	Altered bool
-	// Deaths, if not nil, counts the messages that are dropped or dead-lettered.
+	// Deaths, if not nil, counts the discarded messages of all the node's queues.
 	Deaths *traffic.Deaths
 }
 

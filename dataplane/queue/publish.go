@@ -2,6 +2,7 @@ package queue
 
 import (
 	"warren/dataplane/base/info"
+	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/storage/backingqueue"
 )
@@ -125,6 +126,7 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) stor
 		if taken == PublishStored && !item.AlreadyNacked {
 			taken = PublishRefused
 			p.stats.discards.Refused++
+			p.opt.Deaths.CountLoss(traffic.Refused, 1)
 		}
 	} else {
 		// stamp sets the message's Expiry: the end of its time to live, its time in a stream, or its due time in a delay queue. A delayed

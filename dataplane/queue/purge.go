@@ -118,7 +118,7 @@ func (p *Process) purgeReady(spared []uint64) int {
 		rs = append(rs, backingqueue.Range{First: first, Last: stats.LastSeq})
 	}
 	p.remove(rs, ReasonPurged)
-	p.stats.discards.Purged += uint64(count)
+	p.countPurged(count)
 	p.ready.purged(stats.LastSeq)
 	p.kind.purged()
 	return count

@@ -19,6 +19,12 @@ type statistics struct {
 	defects  uint64
 }
 
+// countPurged adds n purged messages to the statistics of the queue and of its node.
+func (p *Process) countPurged(n int) {
+	p.stats.discards.Purged += uint64(n)
+	p.opt.Deaths.CountLoss(traffic.Purged, uint64(n))
+}
+
 // Counters are the figures that lists of queues show.
 type Counters struct {
 	Ready, Unacked, Consumers int

@@ -66,6 +66,9 @@ func TestDeathsAreCounted(t *testing.T) {
 				t.Errorf("%+v, want %+v", got, want)
 			}
 		}
+		if got, want := deaths.Discards(), r.proc.Counters().Discards; got != want {
+			t.Errorf("the node has counted %+v, and its only queue %+v", got, want)
+		}
 	}
 }
 

@@ -58,11 +58,21 @@ func (t *clientTable[T]) send(c *collector) {
 	}
 }
 
+// sendSocketTotals sends connectionCounters for all connections that the node has had, unless each connection gets its own series.
+func (c *collector) sendSocketTotals(s info.SocketCounts) {
+	total := info.Connection{Received: s.Received, Reads: s.Reads, Sent: s.Sent, Writes: s.Writes}
+	sendCounters(c, c.prefix(), connectionCounters, nil, total, nil)
+}
+
 // countClients lists the node's connections and channels in batches, and accumulates their metrics.
 func (c *collector) countClients() (clientCounts, error) {
+	ofConnections := connectionMetrics
+	if c.perObject {
+		ofConnections = slices.Concat(connectionCounters, connectionMetrics)
+	}
 	n := clientCounts{
 		connections: map[string]float64{}, publishing: map[string]float64{}, consumersOf: map[string]float64{},
-		ofConnections: newClientTable(c.selection, connectionMetrics), ofChannels: newClientTable(c.selection, channelMetrics),
+		ofConnections: newClientTable(c.selection, ofConnections), ofChannels: newClientTable(c.selection, channelMetrics),
 	}
 	series := func() int { return len(n.ofConnections.values) + len(n.ofChannels.values) }
 	err := admin.ClientsOfNode.Each(c.ctx, c.node, admin.None{}, func(some admin.NodeClients) error {

@@ -94,10 +94,11 @@ func (c *collector) collect() error {
 		c.sendGlobal(f)
 		c.sizes = &f.Sizes
 	}
+	c.sendSocketTotals(f.Sockets)
 	f.clients.ofConnections.send(c)
 	f.clients.ofChannels.send(c)
-	c.traffic(f.Traffic)
-	c.exchanges(f.Traffic)
+	c.traffic(&f)
+	c.exchanges(&f)
 	if err := errors.Join(c.sendLogins(), c.sendCertificates(), c.sendSurroundings(&f), c.sendTopology(&f)); err != nil {
 		return err
 	}
@@ -165,6 +166,15 @@ func sendObjects[T any](c *collector, prefix string, metrics []metric[T], all []
 	}
 }
 
+// sendCounters is sendObjects for counters. A sum over the objects would fall whenever an object ends, which Prometheus takes for a
+// restart. So total stands in for the sum: it holds what the node has counted for all objects, past and present.
+func sendCounters[T any](c *collector, prefix string, metrics []metric[T], all []T, total T, of func(*T) labels) {
+	if !c.perObject {
+		all = []T{total}
+	}
+	sendObjects(c, prefix, metrics, all, of)
+}
+
 // sendLogins sends the counters of the clients' attempts to log in.
 func (c *collector) sendLogins() error {
 	if !c.wants("auth_attempt_metrics") {
@@ -217,7 +227,7 @@ func (c *collector) queues(f *figures) error {
 	sendObjects(c, "warren_", mirrorMetrics, all, of)
 	sendObjects(c, "warren_", outageMetrics, append(all, orphans...), of)
 	sendObjects(c, "warren_", unmeasuredMetrics, append(all, orphans...), of)
-	sendObjects(c, "warren_", discardMetrics, measured, of)
+	sendCounters(c, "warren_", discardMetrics, measured, info.Queue{Figures: info.Figures{Discarded: f.Discards}}, of)
 	c.sendQueueTraffic(measured, f.Streams)
 	c.sendWorstOfMirrors(all, of)
 	c.sendAges(measured, of)

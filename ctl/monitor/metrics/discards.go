@@ -10,8 +10,8 @@ func discardMetric(name, help string, of func(info.Discards) uint64) metric[info
 	return metric[info.Queue]{"queue_metrics", name, help, func(q *info.Queue) float64 { return float64(of(q.Discarded)) }}
 }
 
-// discardMetrics are the metrics that count the messages which a queue has refused, dropped or dead-lettered. They restart at zero when the
-// queue's master moves.
+// discardMetrics are the metrics that count the messages which a queue has refused, dropped or dead-lettered. A queue's own series begins at
+// zero on each node that its master comes to.
 var discardMetrics = []metric[info.Queue]{
 	discardMetric("queue_messages_expired_total", "Messages whose time to live ended", func(d info.Discards) uint64 { return d.Expired }),
 	discardMetric("queue_messages_maxlen_total", "Messages pushed out by a length limit", func(d info.Discards) uint64 { return d.OverLength }),
@@ -42,9 +42,10 @@ var exchangeMetrics = []metric[info.Traffic]{
 		func(t *info.Traffic) float64 { return float64(t.Messages.Count(info.Returned)) }},
 }
 
-func (c *collector) exchanges(traffic []info.Traffic) {
-	exchanges := slices.DeleteFunc(slices.Clone(traffic), func(t info.Traffic) bool {
+func (c *collector) exchanges(f *figures) {
+	exchanges := slices.DeleteFunc(slices.Clone(f.Traffic), func(t info.Traffic) bool {
 		return !t.OfExchange || len(c.vhosts) > 0 && !slices.Contains(c.vhosts, t.VHost)
 	})
-	sendObjects(c, "warren_", exchangeMetrics, exchanges, func(t *info.Traffic) labels { return label("exchange", t.Exchange, "vhost", t.VHost) })
+	of := func(t *info.Traffic) labels { return label("exchange", t.Exchange, "vhost", t.VHost) }
+	sendCounters(c, "warren_", exchangeMetrics, exchanges, info.Traffic{Messages: f.Total}, of)
 }

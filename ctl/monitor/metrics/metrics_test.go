@@ -38,6 +38,7 @@ func node() admin.Node {
 			return admin.NodeActivity{
 				Events:    []admin.EventCount{{Counter: history.Counter{Name: "promotions", Reason: "failure"}, Count: 3}, {Counter: history.MessagesLost}, {Counter: history.Counter{Name: "lossy_promotions"}}, {Counter: history.Counter{Name: "mirrors_dropped", Reason: "slow"}}},
 				ClusterID: "id", ClusterName: "name", Churn: info.Messages{Counts: churn}, Masters: 2,
+				Total: messages, Sockets: info.SocketCounts{Received: 500}, Discards: info.Discards{Rejected: 6},
 				QueueTypes: []info.QueueTraffic{{Protocol: "amqp091", Type: "classic", Messages: messages}, {Protocol: "amqp091", Type: "quorum"}},
 				Protocols:  []info.ProtocolTraffic{{Protocol: "amqp091", Messages: messages}},
 				Streams:    []info.QueueTraffic{{Type: "stream", VHost: "v", Name: "caf\xe9", Messages: messages}},
@@ -123,7 +124,8 @@ func TestMetrics(t *testing.T) {
 	}{
 		{"/metrics", nil, []string{
 			`rabbitmq_identity_info{rabbitmq_cluster="name",rabbitmq_cluster_permanent_id="id",rabbitmq_endpoint="aggregated",rabbitmq_node="n"} 1`,
-			"rabbitmq_queue_messages_ready 10", "rabbitmq_connections_opened_total 9", "rabbitmq_connection_incoming_bytes_total 111", "rabbitmq_queues 2",
+			"rabbitmq_queue_messages_ready 10", "rabbitmq_connections_opened_total 9", "rabbitmq_connection_incoming_bytes_total 500", "rabbitmq_queues 2",
+			"warren_queue_messages_rejected_total 6", "warren_exchange_messages_unroutable_dropped_total 3", "rabbitmq_channel_messages_acked_total 4",
 			"rabbitmq_alarms_memory_used_watermark 1", "rabbitmq_alarms_free_disk_space_watermark 0", "warren_queues_at_risk 1", "warren_queues_short_of_copies 1", "warren_mirror_window_ratio 0.5", "warren_mirror_lag_operations 7",
 			`warren_promotions_total{reason="failure"} 3`, "warren_messages_lost_total 0", "warren_queues_mirrored 1", "warren_metadata_leader 1",
 			`rabbitmq_global_messages_received_total{protocol="amqp091"} 10`, `rabbitmq_global_messages_routed_total{protocol="amqp091"} 7`,

@@ -132,12 +132,16 @@ var queueMetrics = []metric[info.Queue]{
 // connectionMetrics are the metrics of connections, sent for each connection or as a sum. As in RabbitMQ, the label that identifies a connection
 // is called channel.
 var connectionMetrics = []metric[info.Connection]{
+	{"connection_metrics", "connection_pending_packets", "Bytes waiting to be sent to the client", func(c *info.Connection) float64 { return float64(c.Pending) }},
+	{"connection_metrics", "connection_channels", "Channels", func(c *info.Connection) float64 { return float64(c.Channels) }},
+}
+
+// connectionCounters are like connectionMetrics, but are never summed up; see sendSocketTotals.
+var connectionCounters = []metric[info.Connection]{
 	{"connection_coarse_metrics", "connection_incoming_bytes_total", "Bytes received", func(c *info.Connection) float64 { return float64(c.Received) }},
 	{"connection_coarse_metrics", "connection_outgoing_bytes_total", "Bytes sent", func(c *info.Connection) float64 { return float64(c.Sent) }},
 	{"connection_metrics", "connection_incoming_packets_total", "Packets received", func(c *info.Connection) float64 { return float64(c.Reads) }},
 	{"connection_metrics", "connection_outgoing_packets_total", "Packets sent", func(c *info.Connection) float64 { return float64(c.Writes) }},
-	{"connection_metrics", "connection_pending_packets", "Bytes waiting to be sent to the client", func(c *info.Connection) float64 { return float64(c.Pending) }},
-	{"connection_metrics", "connection_channels", "Channels", func(c *info.Connection) float64 { return float64(c.Channels) }},
 }
 
 // channelMetrics are the metrics of channels: with a label channel, or their sum.

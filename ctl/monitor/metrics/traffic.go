@@ -129,8 +129,8 @@ func (c *collector) sendProtocols(f figures) {
 
 const routedHelp = "Messages that went to queues, once for each queue"
 
-// traffic sends the message counters of the node's clients, for each virtual host or as a sum.
-func (c *collector) traffic(traffic []info.Traffic) {
+// traffic sends the message counters of the node's clients, for each virtual host or as a total.
+func (c *collector) traffic(f *figures) {
 	var metrics []metric[info.Traffic]
 	add := func(family string, all ...operationCounter) {
 		for _, d := range all {
@@ -143,8 +143,8 @@ func (c *collector) traffic(traffic []info.Traffic) {
 		add("channel_queue_exchange_metrics", operationCounter{"queue_messages_published_total", routedHelp, []info.Operation{info.Enqueued}})
 	}
 	// The list has entries for exchanges too. Only those for whole virtual hosts are sent.
-	vhosts := slices.DeleteFunc(slices.Clone(traffic), func(t info.Traffic) bool { return t.OfExchange })
-	sendObjects(c, c.prefix(), metrics, vhosts, func(t *info.Traffic) labels { return label("vhost", t.VHost) })
+	vhosts := slices.DeleteFunc(slices.Clone(f.Traffic), func(t info.Traffic) bool { return t.OfExchange })
+	sendCounters(c, c.prefix(), metrics, vhosts, info.Traffic{Messages: f.Total}, func(t *info.Traffic) labels { return label("vhost", t.VHost) })
 }
 
 // wantsQueueTraffic says whether sendQueueTraffic sends anything.

@@ -221,3 +221,11 @@ func (m Messages) WithWallClock(since clock.Even, calendar clock.Calendar) Messa
 	}
 	return m
 }
+
+// SocketCounts counts the bytes of clients' connections, without the overhead of TLS, and the reads and writes that carried them.
+type SocketCounts struct {
+	Received uint64 `json:"received"`
+	Reads    uint64 `json:"reads"`
+	Sent     uint64 `json:"sent"`
+	Writes   uint64 `json:"writes"`
+}

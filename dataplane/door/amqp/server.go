@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/codec"
 	"warren/metadata/base/clock"
@@ -53,6 +54,8 @@ type Config struct {
 	Admit func(ctx context.Context, vhost string) (door.Ticket, error)
 	// InitialFrameMax bounds frames before FrameMax is agreed on; at least 8192.
 	InitialFrameMax uint32
+	// Sockets, if not nil, counts the traffic of all connections.
+	Sockets *traffic.Sockets
 	// HostName, if not nil, returns the name to show for an IP address, or "". It is called after the login.
 	HostName func(ctx context.Context, address string) string
 	// CertUser returns the user that a verified client certificate identifies (mechanism EXTERNAL). If it is nil, no certificate identifies
@@ -114,6 +117,7 @@ func (c Config) AcceptorConfig() door.Config {
 		MaxHandshakes: c.MaxHandshakes, EvictAfter: c.EvictAfter, MaxDescriptor: c.MaxDescriptor, RefusalDelay: c.RefusalDelay,
 		Logger: c.Logger, Clock: c.Clock, QueueTimeout: c.QueueTimeout, Admit: c.Admit, HostName: c.HostName, CertUser: c.CertUser,
 		CheckCertificate: c.CheckCertificate, AwaitAwake: c.AwaitAwake, OnMissedHeartbeats: c.OnMissedHeartbeats, Stamp: c.Stamp,
+		Sockets: c.Sockets,
 	}
 }
 

@@ -17,9 +17,27 @@ const (
 	fates
 )
 
-// Deaths counts the messages that the queues of a node drop or dead-letter. Its methods may be called from any goroutine.
+// Loss is a way in which a message is discarded that has no info.Cause. info.Discards explains each of them.
+type Loss int
+
+// The losses of a queue's own messages, and then those of its dead letters. numLosses is their number.
+const (
+	Purged Loss = iota
+	Refused
+	LetterInCycle
+	LetterWithoutExchange
+	LetterUnroutable
+	LetterDeclined
+	LetterAbandoned
+	LetterMalformed
+	numLosses
+)
+
+// Deaths counts the messages that the queues of a node have discarded, whether or not those queues still have their masters there. Its
+// methods may be called from any goroutine.
 type Deaths struct {
 	classic, quorum [info.NumCauses][fates]atomic.Uint64
+	losses          [numLosses]atomic.Uint64
 	abandoned       atomic.Uint64
 	withQueue       atomic.Uint64
 }
@@ -62,4 +80,26 @@ func (d *Deaths) All() (all []info.DiscardCounts) {
 		}
 	}
 	return all
+}
+
+// CountLoss adds n messages. It may be called on nil.
+func (d *Deaths) CountLoss(loss Loss, n uint64) {
+	if d != nil {
+		d.losses[loss].Add(n)
+	}
+}
+
+// Discards returns the totals of Count and CountLoss over all queues.
+func (d *Deaths) Discards() info.Discards {
+	of := func(loss Loss) uint64 { return d.losses[loss].Load() }
+	total := info.Discards{
+		Purged: of(Purged), Refused: of(Refused), Cycle: of(LetterInCycle), NoExchange: of(LetterWithoutExchange),
+		Unroutable: of(LetterUnroutable), Declined: of(LetterDeclined), Abandoned: of(LetterAbandoned), Malformed: of(LetterMalformed),
+	}
+	for cause := range info.NumCauses {
+		for fate := range fates {
+			total.Count(cause, fate != Dropped, d.classic[cause][fate].Load()+d.quorum[cause][fate].Load())
+		}
+	}
+	return total
 }

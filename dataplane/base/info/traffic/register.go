@@ -64,6 +64,8 @@ type Registry struct {
 	Node *Meter
 	// Deaths counts for the queues whose masters are on this node.
 	Deaths Deaths
+	// Sockets counts for all connections of clients, also those that have ended.
+	Sockets Sockets
 	// Defects counts the violations of Warren's internal protocols that the queues and their replication have detected.
 	Defects atomic.Uint64
 	// Streams and queueTypes count deliveries and acknowledgements a second time, by stream and by queue type.
@@ -73,6 +75,7 @@ type Registry struct {
 	mu     sync.Mutex
 	open   map[*Meter]struct{}
 	sums   map[key]*sum
+	total  Counters   // the sum of all channels' meters, also those of deleted virtual hosts
 	closed info.Sizes // the message sizes that closed meters have counted
 
 	protocols map[string]*Counters
@@ -121,6 +124,16 @@ func (r *Registry) Protocols() (all []info.ProtocolTraffic) {
 	return all
 }
 
+// Total returns what all channels have ever counted, without rates. Unlike a sum over Sums, it does not fall when a virtual host is deleted.
+func (r *Registry) Total() info.Messages {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for m := range r.open {
+		r.add(m)
+	}
+	return new(Window).Messages(&r.total)
+}
+
 // Exchange opens a meter for the publishes of one channel to one exchange.
 func (r *Registry) Exchange(vhost, exchange string) *Meter {
 	return r.openMeter(key{vhost, exchange, true})
@@ -165,6 +178,9 @@ func (r *Registry) add(m *Meter) {
 		return
 	}
 	m.summed = t
+	if m != r.Node && !m.key.ofExchange {
+		r.total.advance(&summed, &t)
+	}
 	if m.protocol != nil {
 		m.protocol.advance(&summed, &t)
 	}

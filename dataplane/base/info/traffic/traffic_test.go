@@ -65,3 +65,17 @@ func TestOpenChannelDoesNotBringADeletedVHostBack(t *testing.T) {
 		t.Errorf("the sums are %+v, and the protocols %+v", sums, r.Protocols())
 	}
 }
+
+func TestTotalOutlivesVirtualHosts(t *testing.T) {
+	r := NewRegistry()
+	closed, open, x := r.Channel("v"), r.Channel("v"), r.Exchange("v", "x")
+	for _, m := range []*Meter{closed, open, x} {
+		m.Count(info.Dropped, 2)
+	}
+	r.Close(closed)
+	r.ForgetVHost("v")
+	open.Count(info.Dropped, 1)
+	if total := r.Total(); total.Count(info.Dropped) != 5 || total.Count(info.ChannelCreated) != 0 {
+		t.Errorf("the total is %+v", total)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/info"
+	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/exchange"
 	"warren/metadata/base/clock"
 )
@@ -15,6 +16,7 @@ const warnInterval = time.Minute
 
 // lossCount counts the dead letters of a queue that are dropped for one reason.
 type lossCount struct {
+	kind   traffic.Loss
 	count  uint64
 	warned clock.Even
 }
@@ -22,6 +24,17 @@ type lossCount struct {
 // losses has a count for each reason why dead letters are dropped. abandoned counts those that still waited when the queue's dead letter
 // exchange was unset, and malformed those whose headers could not be read or extended.
 type losses struct{ cycle, noExchange, unroutable, refused, abandoned, malformed lossCount }
+
+func newLosses() losses {
+	return losses{
+		cycle:      lossCount{kind: traffic.LetterInCycle},
+		noExchange: lossCount{kind: traffic.LetterWithoutExchange},
+		unroutable: lossCount{kind: traffic.LetterUnroutable},
+		refused:    lossCount{kind: traffic.LetterDeclined},
+		abandoned:  lossCount{kind: traffic.LetterAbandoned},
+		malformed:  lossCount{kind: traffic.LetterMalformed},
+	}
+}
 
 // dropReason describes a miss, a reason why a dead letter does not reach a queue. It has the counter to raise, and the text and fields for
 // the log.
@@ -43,6 +56,7 @@ func (o *Outbox) countMisses(now clock.Even, misses ...dropReason) {
 	for _, m := range misses {
 		l := m.loss
 		l.count++
+		o.deaths.CountLoss(l.kind, 1)
 		if l.warned == 0 || now.Sub(l.warned) >= warnInterval.Milliseconds() {
 			l.warned = now
 			o.log.Warn(m.text, slices.Concat(m.fields, []any{"count", l.count})...)

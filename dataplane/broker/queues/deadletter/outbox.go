@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"slices"
 
+	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/exchange"
@@ -56,6 +57,7 @@ type Outbox struct {
 	to       declare.DeadLetters
 	tracked  map[backingqueue.OriginID]*letter
 	losses   losses
+	deaths   *traffic.Deaths
 	dropping dropping
 	// forwardings caches forwardingOf by the queue's ID.
 	forwardings map[uint64]forwarding
@@ -88,9 +90,9 @@ type letter struct {
 	histories []backingqueue.ID
 }
 
-// NewOutbox makes the outbox of a queue.
-func NewOutbox(q backingqueue.ID, t Targets, source Source, log *slog.Logger) Outbox {
-	return Outbox{queue: q, targets: t, source: source, log: log}
+// NewOutbox makes the outbox of a queue. deaths, which may be nil, counts the dropped letters for the whole node.
+func NewOutbox(q backingqueue.ID, t Targets, source Source, deaths *traffic.Deaths, log *slog.Logger) Outbox {
+	return Outbox{queue: q, targets: t, source: source, losses: newLosses(), deaths: deaths, log: log}
 }
 
 // Send publishes a letter of queue q to its present dead letter exchange. It returns false if there is nothing to wait for, because the

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"warren/dataplane/base/info"
+	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/door"
@@ -106,7 +108,7 @@ func newOutbox() (*Outbox, *fakeTargets) {
 	f := &fakeTargets{routes: map[string][]*state.Queue{
 		"/x": {queueNamed(1, "one"), queueNamed(2, "two")}, "/self": {source}, "/none": nil,
 	}}
-	o := NewOutbox(5, f, f, slog.New(slog.DiscardHandler))
+	o := NewOutbox(5, f, f, nil, slog.New(slog.DiscardHandler))
 	return &o, f
 }
 
@@ -275,3 +277,18 @@ type stored struct {
 }
 
 func (s stored) LetterAt(protocol.Position) (queue.Letter, bool) { return s.letter, true }
+
+func TestDroppedLettersCountForTheirQueueAndForTheNode(t *testing.T) {
+	var deaths traffic.Deaths
+	o := NewOutbox(5, nil, nil, &deaths, slog.New(slog.DiscardHandler))
+	l := &o.losses
+	for i, loss := range []*lossCount{&l.cycle, &l.noExchange, &l.unroutable, &l.refused, &l.abandoned, &l.malformed} {
+		o.countMisses(1, slices.Repeat([]dropReason{loss.miss("dropped")}, i+1)...)
+	}
+	want := info.Discards{Cycle: 1, NoExchange: 2, Unroutable: 3, Declined: 4, Abandoned: 5, Malformed: 6}
+	var ofQueue info.Discards
+	o.AddLosses(&ofQueue)
+	if ofNode := deaths.Discards(); ofQueue != want || ofNode != want {
+		t.Errorf("the queue has counted %+v, and the node %+v", ofQueue, ofNode)
+	}
+}

@@ -121,7 +121,7 @@ func (w *topology) expireOnce() {
 	due := w.waiting
 	w.waiting = nil
 	for _, s := range due {
-		o := NewOutbox(backingqueue.ID(s.queue.ID), w, w, slog.New(slog.DiscardHandler))
+		o := NewOutbox(backingqueue.ID(s.queue.ID), w, w, nil, slog.New(slog.DiscardHandler))
 		o.Send(s.queue, declare.SettingsFromRecord(s.queue).DeadLetters, &s.letter, clock.Exact(w.now))
 	}
 }

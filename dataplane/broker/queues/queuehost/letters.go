@@ -34,7 +34,7 @@ type letters struct {
 // look like many failed ones. So if a rejected message has died in this queue before, send tells the queue process not to count it again.
 func (l *letters) send(letter *queue.Letter) {
 	if c := l.c; l.out == nil {
-		l.out = new(deadletter.NewOutbox(c.id, c.host.cfg.Clients, c.process, c.log))
+		l.out = new(deadletter.NewOutbox(c.id, c.host.cfg.Clients, c.process, c.host.cfg.Deaths, c.log))
 	}
 	if letter.Reason == queue.ReasonRejected || letter.Reason == queue.ReasonDeliveryLimit {
 		if headers, _ := property.HeadersOf(letter.Message.Properties); property.DiedIn(headers, l.c.q.Name) {

@@ -52,7 +52,9 @@ func pingCommand() command {
 			if err == nil {
 				_, err = admin.Status.Ask(ctx, node, admin.None{})
 			}
-			if err != nil {
+			if admin.CodeOf(err) == admin.CodeUnavailable { // the node answers that it hangs
+				return err
+			} else if err != nil {
 				return errorf(exitUnavailable, "Failed to connect and authenticate to %s in %d ms", c.node, c.timeout.Milliseconds())
 			}
 			return c.message("Ping succeeded")
@@ -190,7 +192,8 @@ func stopNode(ctx context.Context, c *call) error {
 	if process.PID == 0 {
 		return waitFor(ctx, func() (bool, error) {
 			_, err := admin.Status.Ask(ctx, node, admin.None{})
-			return err != nil && ctx.Err() == nil, nil
+			answers := err == nil || admin.CodeOf(err) == admin.CodeUnavailable // a node that hangs refuses the request
+			return !answers && ctx.Err() == nil, nil
 		})
 	}
 	if err := waitFor(ctx, func() (bool, error) { return !process.Alive(), nil }); err != nil {

@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,13 +12,16 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"warren/ctl/admin/locate"
 	"warren/ctl/command/internal/freeport"
 	"warren/ctl/server/launch"
+	"warren/dataplane/base/watchdog"
 	"warren/dataplane/broker/config"
 )
 
@@ -47,9 +51,33 @@ func serverCommand(env Env, run launch.Run) *cli.Command {
 			case cc.Bool("detached"):
 				return runDetached(cc, env)
 			}
-			return runServer(cc, env, run)
+			return runStoppableServer(cc, env, run)
 		},
 	}
+}
+
+// preparationTimeout is how long a node that was told to stop may go on reading its configuration, and opening its log and its cookie.
+const preparationTimeout = 5 * time.Second
+
+// runStoppableServer is runServer, which it gives up if the node is told to stop while its preparation hangs, as on a pipe that nobody
+// writes or on a dead network file system. After the preparation, run bounds the time for a stop.
+func runStoppableServer(cc *cli.Context, env Env, run launch.Run) error {
+	var prepared atomic.Bool
+	whyStuck := func(waited time.Duration) error {
+		if prepared.Load() || waited < preparationTimeout {
+			return nil
+		}
+		return errors.New("the node was told to stop before it could read its configuration, or open its log or its cookie")
+	}
+	return watchdog.Await(cc.Context, whyStuck, func() error {
+		return runServer(cc, env, func(ctx context.Context, s launch.Config) error {
+			prepared.Store(true)
+			if ctx.Err() != nil {
+				return nil
+			}
+			return run(ctx, s)
+		})
+	})
 }
 
 // checkServerOptions refuses arguments, and options that do not go together.

@@ -60,7 +60,7 @@ func runTemporary(cc *cli.Context, env Env, run launch.Run) (err error) {
 		return err
 	}
 	abandoned := false
-	err = runServer(cc, env, func(ctx context.Context, s launch.Config) (err error) {
+	err = runStoppableServer(cc, env, func(ctx context.Context, s launch.Config) (err error) {
 		abandoned, err = runUntilDone(ctx, s, run)
 		return err
 	})

@@ -197,7 +197,9 @@ func shutdownCommand() command {
 		flags: []flag{{"wait", 0, flagBool}},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			status, err := admin.Status.Ask(ctx, node, admin.None{})
-			if err != nil {
+			if admin.CodeOf(err) == admin.CodeUnavailable { // a node that hangs does not tell its process
+				return stopNode(ctx, c)
+			} else if err != nil {
 				return err
 			}
 			process, err := locate.ProcessOf(status.PID)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"sync"
-	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/configured"
@@ -15,6 +14,7 @@ import (
 	"warren/ctl/server/internal/startup"
 	"warren/ctl/server/launch"
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/watchdog"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/cluster/membership"
 	"warren/dataplane/broker/cluster/offline"
@@ -40,6 +40,14 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	case cfg.Check:
 		return startup.Check(ctx, settings, cfg.CookieFile)
 	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	guard := &stopGuard{stop: stop}
+	return watchdog.Await(ctx, guard.whyStuck, func() error { return runApplications(ctx, cfg, settings, guard) })
+}
+
+// runApplications runs the application and its stopped state in turn, until the process is to end.
+func runApplications(ctx context.Context, cfg launch.Config, settings broker.Config, guard *stopGuard) error {
 	definitions, err := configured.Load(ctx, cfg.Config)
 	if err != nil {
 		return err
@@ -70,6 +78,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 		if err := anchor.Check(); err != nil && next != broker.NextNothing {
 			return fmt.Errorf("the node ends, because its data directory is not in place: %w", err)
 		}
+		guard.node.Store(nil)
 		switch next {
 		case broker.NextNode:
 			if last != nil {
@@ -78,7 +87,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 			}
 			of := wireApplication(cfg, &settings, serve)
 			adapt := func(n *broker.Node) *application { last = n; return of(n) }
-			next, err = runNode(ctx, &settings, anchor, adapt, definitions)
+			next, err = runNode(ctx, &settings, anchor, adapt, definitions, guard)
 		case broker.NextStopped:
 			p := process{cfg, certificates.Inventory{Config: cfg.Config}}
 			next, err = runStopped(ctx, settings, anchor, func(s *offline.StoppedNode, conn net.Conn) {
@@ -93,52 +102,19 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	}
 }
 
-// startTimeout is how long a starting node may go on opening its files after it has been told to stop.
-const startTimeout = 30 * time.Second
-
-// startNode calls broker.Start, and gives up startTimeout after ctx ends, because the disk may hang. An abandoned start ends with the
-// process, as in a crash.
-func startNode(ctx context.Context, settings broker.Config) (*broker.Node, error) {
-	var n *broker.Node
-	started, givenUp := make(chan error), make(chan struct{})
-	go func() {
-		var err error
-		n, err = broker.Start(settings)
-		select {
-		case started <- err:
-		case <-givenUp:
-			if err == nil {
-				_ = n.Run(ctx) // ctx has ended, so this only closes it
-			}
-		}
-	}()
-	select {
-	case err := <-started:
-		return n, err
-	case <-ctx.Done():
-	}
-	select {
-	case err := <-started:
-		return n, err
-	case <-time.After(startTimeout):
-		close(givenUp)
-		return nil, fmt.Errorf("the node has not opened its files %s after it was told to stop: exiting without "+
-			"closing them", startTimeout)
-	}
-}
-
 // runNode runs the application from one start to its stop, and returns what the process is to do next.
 func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.AnchoredFS, adapt func(*broker.Node) *application,
-	definitions []admin.Definition,
+	definitions []admin.Definition, guard *stopGuard,
 ) (broker.NextAction, error) {
 	settings.HoldClients = len(definitions) > 0 && !settings.Witness // clients wait until the definitions are loaded
-	n, err := startNode(ctx, *settings)
+	n, err := broker.Start(*settings)
 	// The data directory is older than what the cluster knows of this node, so the node has to start again without its metadata.
 	if errors.Is(err, membership.ErrOutdated) {
 		return broker.NextNode, nil
 	} else if err != nil {
 		return broker.NextNothing, err
 	}
+	guard.node.Store(n)
 	anchor.Unpin()
 	if err := anchor.Pin("."); err != nil {
 		n.Stop()
@@ -175,6 +151,7 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.AnchoredF
 		loaded <- err
 	}()
 	err = n.Run(ctx)
+	guard.noteEnd(err)
 	cancel()
 	if err = errors.Join(<-loaded, err); err != nil {
 		return broker.NextNothing, err

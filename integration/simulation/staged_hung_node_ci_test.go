@@ -48,7 +48,7 @@ func TestStagedHungNodeIsLeftBehindAndReturns(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				if lines := strings.Count(c.log.text(), hangLine); lines != 1 {
-					t.Errorf("the goroutines are logged %d times", lines)
+					t.Errorf("the hang is logged %d times", lines)
 				}
 
 				release()

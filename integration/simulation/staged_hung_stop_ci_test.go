@@ -54,3 +54,19 @@ func TestStagedStatusAndStopWhileAnAllocationHangs(t *testing.T) {
 		says(t, []string{fmt.Sprint(n.Stop())}, "exiting without closing")
 	})
 }
+
+func TestStagedStopWhileTheStateMachineHangsAtTheStart(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		_, n, _ := c.roles()
+		must(t, n.Stop())
+		release := n.blockStateMachine()
+		defer release()
+		n.Start()
+		time.Sleep(time.Second)
+		began := time.Now()
+		says(t, []string{fmt.Sprint(n.Stop())}, "exiting without closing")
+		if took := time.Since(began); took > 32*time.Second {
+			t.Errorf("the node ends after %v", took)
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"regexp"
 	"runtime/pprof"
 	"strings"
 	"sync/atomic"
@@ -121,8 +122,24 @@ func (s *Store) reportHang(hangs bool) {
 		s.log.Info("this node applies changes of the metadata again")
 		return
 	}
-	var stacks strings.Builder
-	_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1) // a Builder takes every write
-	s.log.Error("this node has stopped applying changes of the metadata, so the other nodes go on without it",
-		"applied", s.Applied(), "goroutines", stacks.String())
+	s.log.Error("this node has stopped applying changes of the metadata, so the other nodes go on without it", "applied", s.Applied())
+	s.logGoroutines()
+}
+
+// profileFrame matches a frame in the text of a goroutine profile, and captures its function, and its file's name with the line.
+var profileFrame = regexp.MustCompile(`(?m)^#\t\w+\t(?:\S*/)?(\S+)\+0x\w+\t+.*?([^/\t]+)$`)
+
+// logGoroutines logs each distinct stack on a line of its own, innermost call first, because the log clips long values.
+func (s *Store) logGoroutines() {
+	var profile strings.Builder
+	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // a Builder takes every write
+	_, groups, _ := strings.Cut(profile.String(), "\n")
+	for group := range strings.SplitSeq(strings.TrimSpace(groups), "\n\n") {
+		count, _, _ := strings.Cut(group, " ")
+		var calls []string
+		for _, frame := range profileFrame.FindAllStringSubmatch(group, -1) {
+			calls = append(calls, frame[1]+" "+frame[2])
+		}
+		s.log.Error("goroutines of the hung node", "count", count, "stack", strings.Join(calls, " < "))
+	}
 }

@@ -3,6 +3,7 @@
 package integration
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -53,4 +54,26 @@ func TestAdoptionNamesAllObstaclesAtOnce(t *testing.T) {
 	if strings.Contains(said, `"idle"`) {
 		t.Errorf("the account has a row of zeros:\n%s", said)
 	}
+}
+
+func TestAdoptionNamesSettingsThatBecomeStricter(t *testing.T) {
+	t.Parallel()
+	old := cluster.StartConfigured(t, 1, "consumer_timeout = 86400000\nchannel_max = 5000\nheartbeat = 10\ndisk_free_limit.absolute = 1MB")
+	c := cluster.Start(t, 1)
+	harness.DeclareQueue(t, old, 1, "tasks")
+	adopt := func(words ...string) string {
+		return c.Ctl(1, slices.Concat([]string{"adopt"}, words, []string{old.URI(1), "--management", old.HTTPAddress(1)})...)
+	}
+	said := adopt("start")
+	harness.HasAll(t, said, "set channel_max = 5000", "set disk_free_limit.absolute = 1000000", "such as max_message_size and consumer_timeout")
+	if strings.Count(said, "becomes stricter") != 2 {
+		t.Errorf("the start says:\n%s", said)
+	}
+
+	_, worker := harness.DialChannel(t, c, 1)
+	if _, err := worker.Consume("tasks", "", false, false, false, false, nil); err != nil {
+		t.Fatal(err)
+	}
+	harness.HasAll(t, adopt(), "set consumer_timeout = 86400000", "such as max_message_size;")
+	harness.HasAll(t, c.Ctl(1, "adopt", "switch"), "consumer_timeout: it is 86400000 in the old cluster and 1800000 in Warren")
 }

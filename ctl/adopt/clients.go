@@ -145,6 +145,8 @@ type consumer struct {
 	Queue   struct{ Name string }
 	Acks    bool           `json:"ack_required"`
 	Channel channelDetails `json:"channel_details"`
+	// Timeout is a number of milliseconds, or a word if the consumer has none.
+	Timeout json.RawMessage `json:"consumer_timeout"`
 }
 
 type channelDetails struct {

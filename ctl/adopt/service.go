@@ -35,6 +35,7 @@ type Service struct {
 	Dialer  bridge.Dialer
 	View    func(func(*state.State))
 	Propose func(context.Context, state.Command) (state.Result, error)
+	Limits  Limits
 	// Now is the cluster's real time.
 	Now func() time.Time
 	// Node returns a node of this cluster by name, which may be this node.
@@ -293,7 +294,9 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 	}
 	r.Phase = parameter.Preparing
 	if !c.Back {
-		return s.reimport(ctx, r, settings)
+		report, err = s.reimport(ctx, r, settings)
+		s.sayConsumerTimeout(&report, e)
+		return report, err
 	}
 	// Before a move back, Warren's present exchanges, queues, shovels and upstreams are added to the definitions that count as imported.
 	// The move gives them to the old cluster, and a later import must notice if they are deleted there.

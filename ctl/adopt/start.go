@@ -244,11 +244,12 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 	}
 	var all, imported []*record // imported are those that the old cluster still serves
 	var refusals []error
+	var comparison settingsComparison
 	for _, e := range settings {
 		if e.definition.Section != admin.SectionVHosts || q.VHost != "" && e.VHost != q.VHost {
 			continue
 		}
-		r, err := s.inspect(ctx, e.VHost, a, settings, &report)
+		r, err := s.inspect(ctx, e.VHost, a, settings, &report, &comparison)
 		if err == nil && len(all) == 0 { // the addresses are the same for all
 			if err = s.old(r).checkSingleCluster(ctx); amqpclient.HasReplyCode(err, door.AccessRefused) {
 				err = nil // a read-only user may inspect and start; the switch repeats the check
@@ -273,6 +274,9 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 	if len(all) == 0 {
 		return report, fmt.Errorf("the old cluster has no vhost '%s'", q.VHost)
 	}
+	if len(imported) > 0 {
+		report.Notes = append(report.Notes, s.notesOnSettings(ctx, s.old(*imported[0]), comparison)...)
+	}
 	// Shared definitions are imported only if all virtual hosts are selected, and none has switched yet.
 	p, err := s.plan(ctx, settings, imported, q.VHost == "" && len(imported) == len(all))
 	if err != nil {
@@ -290,9 +294,12 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 	return report, err
 }
 
-// inspect examines one virtual host in both clusters, and adds its figures and findings to the report. It returns the record
-// with the addresses and options of a. It refuses a new adoption of a virtual host that is in use in Warren.
-func (s *Service) inspect(ctx context.Context, vhost string, a parameter.Adoption, settings []entry, report *admin.AdoptionReport) (record, error) {
+// inspect examines one virtual host in both clusters, and adds its figures and findings to the report, and what it reveals of the old
+// cluster's configuration to comparison. It returns the record with the addresses and options of a. It refuses a new adoption of a virtual
+// host that is in use in Warren.
+func (s *Service) inspect(
+	ctx context.Context, vhost string, a parameter.Adoption, settings []entry, report *admin.AdoptionReport, comparison *settingsComparison,
+) (record, error) {
 	r, err := s.record(vhost)
 	fresh := errors.Is(err, errNotAdopted)
 	if !fresh {
@@ -337,6 +344,7 @@ func (s *Service) inspect(ctx context.Context, vhost string, a parameter.Adoptio
 	}
 	e, err := takeInventory(ctx, s.old(r), theirs)
 	e.release, e.mqttPorts, e.linkedToOldNodes = v.Release, v.mqttPorts(), r.linksToOldNodes(e.links)
+	comparison.addVHost(e, conn.Offer, v, s.Limits)
 	if err == nil && !r.Here && !fresh { // before the start, Warren may lack the virtual host
 		e.destinationQueues, err = predictDestination(ctx, s.old(r), s.here(r), e.queues, r)
 	}

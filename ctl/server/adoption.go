@@ -76,8 +76,9 @@ func refusalInVhost(vhost string, err error) error {
 
 // adoptions returns the service of package adopt, bound to this node.
 func (a adoptionAdmin) adoptions() *adopt.Service {
+	c := a.cfg.Config
 	return &adopt.Service{
-		Now:  a.n.Now,
+		Now: a.n.Now, Limits: adopt.Limits{ConsumerTimeout: c.ConsumerTimeout, Heartbeat: c.Heartbeat, FrameMax: c.FrameMax, ChannelMax: c.ChannelMax},
 		Self: a.cfg.Node, Log: a.cfg.Log, Dialer: a.n.MoverDialer(), View: a.n.View, Propose: a.n.Propose, Import: a.definitions.apply,
 		Node: func(name string) admin.Node {
 			if name == a.cfg.Node {

@@ -47,10 +47,19 @@ type Login struct {
 	Budget *Budget
 }
 
+// Offer is what a broker has proposed in the handshake. A limit of 0 means none.
+type Offer struct {
+	Mechanisms []string
+	ChannelMax uint16
+	FrameMax   uint32
+	Heartbeat  uint16 // seconds
+}
+
 // Conn is a connection to a broker. Its methods may be called from any goroutine.
 type Conn struct {
 	// ServerProperties holds the properties that the broker has announced.
 	ServerProperties door.Table
+	Offer            Offer
 
 	nc        net.Conn
 	fr        codec.FrameReader
@@ -115,6 +124,7 @@ func (c *Conn) logIn(l Login) error {
 	if err := codec.ExchangeMethods(c.nc, &c.fr, &offer, login); err != nil {
 		return err
 	}
+	c.Offer = Offer{strings.Fields(start.Mechanisms), offer.ChannelMax, offer.FrameMax, offer.Heartbeat}
 	c.tuned = codec.ConnectionTuneOk{
 		ChannelMax: min(cmp.Or(l.ChannelMax, math.MaxUint16), cmp.Or(offer.ChannelMax, math.MaxUint16)),
 		FrameMax:   min(cmp.Or(l.FrameMax, codec.LargestFrame), cmp.Or(offer.FrameMax, codec.LargestFrame)),

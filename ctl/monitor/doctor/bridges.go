@@ -12,8 +12,6 @@ import (
 	"warren/dataplane/broker/bridge/federation"
 	"warren/dataplane/broker/bridge/shovel"
 	"warren/metadata/base/bounds"
-	"warren/metadata/parameter"
-	"warren/metadata/state"
 )
 
 // sanitiseError removes secrets from the error text of a shovel or federation link, and shortens it. The text may quote anything that another
@@ -100,25 +98,6 @@ func (e *examination) checkLinkQueues() {
 		}, func(s admin.Subject) string {
 			return Command("rabbitmqctl", e.Cluster.Node, "list_queues", "-p", s.VHost, "name", "messages", "consumers")
 		})
-}
-
-// missingUpstream reports a policy that names a federation upstream or upstream set which its virtual host does not have.
-func (e *examination) missingUpstream(p *state.Policy) {
-	wanted, _ := p.Definition.Upstreams()
-	component, name := parameter.ComponentUpstream, wanted.Name
-	if wanted.Set != "" && wanted.Set != "all" {
-		component, name = parameter.ComponentUpstreamSet, wanted.Set
-	}
-	defined := func(u *state.Parameter) bool { return u.Vhost == p.Vhost && u.Component == component && u.Name == name }
-	if name == "" || slices.ContainsFunc(e.Upstreams, defined) {
-		return
-	}
-	e.add(admin.Finding{
-		Kind: "policy_unmet", Severity: admin.SeverityWarning,
-		Summary: fmt.Sprintf("Policy '%s' in vhost '%s' federates nothing", p.Name, p.Vhost),
-		Cause:   fmt.Sprintf("The virtual host has no %s named '%s'.", component, name),
-		Remedy:  "Define it with set_parameter, or correct the name in the policy.", Command: e.ctl("list_parameters", "-p", p.Vhost),
-	})
 }
 
 // checkKeyFiles reports the nodes on which a user with the tag policymaker can define a shovel or federation link that logs in with somebody

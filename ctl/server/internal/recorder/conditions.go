@@ -142,8 +142,7 @@ func linkIsDefined(s *state.State, l info.FederationLink) bool {
 	} else if x, ok := s.Exchange(l.VHost, l.Exchange); ok {
 		effective = x.Effective
 	}
-	_, one := effective.Raw("federation-upstream")
-	_, set := effective.Raw("federation-upstream-set")
+	_, federated := effective.Upstreams()
 	_, exists := s.Parameter(l.VHost, parameter.ComponentUpstream, l.Upstream)
-	return exists && (one || set)
+	return exists && federated
 }

@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"os"
 	"syscall"
-
-	"github.com/prometheus/procfs"
 )
 
-// Process identifies a process by its PID and its start time, because PIDs are reused. Start is in clock ticks since the machine's boot. It
+// Process identifies a process by its PID and its start time, because PIDs are reused. Start is in the system's own unit. It
 // is 0 if the system does not report it, and then only the PID counts.
 type Process struct {
 	PID   int    `json:"pid"`
@@ -66,15 +64,4 @@ func exists(pid int) bool {
 func hasProc() bool {
 	_, err := os.Stat("/proc/self/stat")
 	return err == nil
-}
-
-// readProcStat reads a process's start time, and whether it has ended (proc(5)). A killed process whose first thread is a zombie has not ended
-// while it has other threads, because its files and ports are still open.
-func readProcStat(pid int) (start uint64, ended bool, err error) {
-	process, err := procfs.NewProc(pid)
-	if err != nil {
-		return 0, false, err
-	}
-	s, err := process.Stat()
-	return s.Starttime, s.State == "X" || (s.State == "Z" && s.NumThreads <= 1), err
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strconv"
@@ -16,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/ctl/admin/locate"
 	"warren/ctl/command/localcluster/porttest"
 	"warren/dataplane/broker/config"
 )
@@ -340,5 +342,30 @@ func TestLastErrors(t *testing.T) {
 		if got := lastErrors(tc[0]); got != tc[1] {
 			t.Errorf("of %q: %q, want %q", tc[0], got, tc[1])
 		}
+	}
+}
+
+// Where the system reports no start times, the pid file has only a number, which any process can have after a reboot.
+func TestNumberAloneIdentifiesNoProcess(t *testing.T) {
+	r, _ := newRunner(t, "good")
+	if err := r.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	n := r.Nodes()[0]
+	own, _ := n.Process()
+	if err := writePIDFile(n.PIDFile(), locate.Process{PID: own.PID}); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.Kill(t.Context(), n); err != nil || own.Alive() {
+		t.Fatalf("the node's own process is not killed: %v", err)
+	}
+	stranger := exec.CommandContext(t.Context(), "sleep", "600")
+	if err := stranger.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = stranger.Wait() }) // it is killed
+	other := locate.Process{PID: stranger.Process.Pid}
+	if err := errors.Join(writePIDFile(n.PIDFile(), other), r.Stop(t.Context())); err != nil || !other.Alive() {
+		t.Errorf("the stranger runs: %t; %v", other.Alive(), err)
 	}
 }

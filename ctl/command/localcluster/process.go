@@ -38,7 +38,37 @@ func (n Node) Process() (p locate.Process, ok bool) {
 		return locate.Process{}, false
 	}
 	p = locate.Process{PID: pid, Start: start}
-	return p, p.Alive()
+	// Without a start time, the number may belong to any process by now, as after a reboot.
+	identified := start != 0 || n.lockIsHeld()
+	return p, identified && p.Alive()
+}
+
+// lockFile is locked by the node's process for as long as that process exists.
+func (n Node) lockFile() string { return filepath.Join(n.Dir, "running") }
+
+// newLock returns a new, locked lockFile for the node's process to inherit.
+func (n Node) newLock() (*os.File, error) {
+	if err := os.Remove(n.lockFile()); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	lock, err := os.Create(n.lockFile())
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil { // it waits only for a call of lockIsHeld
+		return nil, errors.Join(err, lock.Close())
+	}
+	return lock, nil
+}
+
+// lockIsHeld reports whether the process that was last started for the node still exists.
+func (n Node) lockIsHeld() bool {
+	lock, err := os.Open(n.lockFile())
+	if err != nil {
+		return false
+	}
+	defer lock.Close()
+	return errors.Is(syscall.Flock(int(lock.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }
 
 // checkPorts returns an error if another process listens on the node's AMQP or inter-node port. binary is the command named in the error's
@@ -115,8 +145,13 @@ func (c *Cluster) spawn(n Node, binary string) (*child, error) {
 		return fail(err)
 	}
 	defer log.Close() // the child has its own descriptor
+	lock, err := n.newLock()
+	if err != nil {
+		return fail(err)
+	}
+	defer lock.Close() // the lock stays with the child's descriptor
 	cmd := exec.Command(binary, "server", "--node", n.Name, "--data", n.DataDir(), "--config", n.ConfigFile(), "--cookie-file", n.CookieFile)
-	cmd.Dir = c.dir
+	cmd.Dir, cmd.ExtraFiles = c.dir, []*os.File{lock}
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {

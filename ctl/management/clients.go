@@ -45,7 +45,7 @@ type tlsFacts struct {
 
 func describeConnection(c info.Connection) connection {
 	out := connection{
-		Connection: c, Name: c.Name(), Node: c.PID.Node, Type: "network", Protocol: cmp.Or(c.Protocol, "AMQP 0-9-1"),
+		Connection: c, Name: c.Name(), Node: c.PID.Node, Type: "network", Protocol: c.ProtocolName(),
 		ContainerID: c.Details.Get("container_id").Text,
 		SSL:         c.TLS != nil, CreatedBy: c.User,
 	}

@@ -8,6 +8,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/monitor/health"
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/cluster/events"
 	"warren/dataplane/message/field"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -62,9 +63,7 @@ func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 	if q.Status == state.QueueRunning {
 		out.PID = pid(q.Master)
 	}
-	if q.Exclusive {
-		out.OwnerPID = info.PID{Node: q.Owner.Node, Creation: q.Owner.Incarnation, ID: q.Owner.Connection}
-	}
+	out.OwnerPID = events.OwnerPID(q)
 	all, synchronised := q.Mirrors()
 	for _, node := range all {
 		out.Mirrors = append(out.Mirrors, pid(node))

@@ -19,6 +19,7 @@ import (
 	"warren/dataplane/broker/cluster/membership"
 	"warren/dataplane/broker/cluster/offline"
 	"warren/dataplane/broker/host/machine"
+	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )
 
@@ -58,7 +59,8 @@ func runApplications(ctx context.Context, cfg launch.Config, settings broker.Con
 	}
 	defer stopDebug()
 	serve := func(conn net.Conn, node admin.Node) {
-		err := admin.Serve(admin.WithActor(ctx, "tool at "+conn.RemoteAddr().String()), conn, node)
+		byTool := raftstore.WithAuthor(ctx, "rmq-cli") // RabbitMQ's name for its tools
+		err := admin.Serve(admin.WithActor(byTool, "tool at "+conn.RemoteAddr().String()), conn, node)
 		if err != nil && ctx.Err() == nil {
 			cfg.Log.Debug("an operator's connection ended", "error", err)
 		}

@@ -101,7 +101,7 @@ func (n *Node) proposeForUser(ctx context.Context, cmd state.Command) (state.Res
 		err = ErrNotUp
 	}
 	if err == nil {
-		n.Events.Executed(cmd)
+		n.Events.Executed(cmd, raftstore.Author(ctx))
 	}
 	return r, err
 }

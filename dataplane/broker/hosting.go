@@ -186,7 +186,7 @@ func (inc *incarnation) sessionConfig() session.Config {
 		Traffic: inc.node.Traffic, Peek: inc.peek, ReadStream: inc.readStream, AwaitsCopy: inc.awaitsCopy,
 		Removals: inc.node.Removals, DeletionRecord: inc.node.keep, Count: inc.node.countMessages,
 		MayHoldMessages: func(q *state.Queue) bool { return inc.queues.MayHoldMessages(q) },
-		Tracer:          inc.firehosePublisher, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
+		Tracer:          inc.firehosePublisher, Event: inc.node.Events.ClientEvent, EventVhost: cfg.EventExchangeVhost(),
 		Declare: cfg.DeclareNode(), Pools: inc.node.Alarms.Pools, Pager: inc.node.Alarms.Pager, Stalls: inc.node.detector.Stalls(),
 	}
 }
@@ -369,4 +369,6 @@ func (c clientNode) ClosedReason() string {
 func (c clientNode) Alarm() string { return c.inc.node.Alarms.All().Reason() }
 
 // Event implements clients.Node.
-func (c clientNode) Event(name string, fields ...any) { c.inc.node.Events.ClientEvent(name, fields...) }
+func (c clientNode) Event(name string, fields func() []any) {
+	c.inc.node.Events.ClientEvent(name, fields)
+}

@@ -5,6 +5,7 @@ import (
 
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/clients/firehose"
+	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )
 
@@ -14,12 +15,12 @@ import (
 // Propose is like proposer.Proposer.Propose, but also publishes the events of a successful command. If ctx carries a user's rights, the
 // command goes through proposeForUser, so that the leader refuses it if this node has been declared down.
 func (n *Node) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
-	if rights.FromContext(ctx) != nil {
-		return n.proposeForUser(ctx, cmd)
+	if principal := rights.FromContext(ctx); principal != nil {
+		return n.proposeForUser(raftstore.WithAuthor(ctx, principal.User().Name), cmd)
 	}
 	r, err := n.Proposer.Propose(ctx, cmd)
 	if err == nil {
-		n.Events.Executed(cmd)
+		n.Events.Executed(cmd, raftstore.Author(ctx))
 	}
 	return r, err
 }

@@ -2,8 +2,10 @@ package broker
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/clients"
 	"warren/metadata/state"
 )
 
@@ -173,15 +176,22 @@ func TestEventExchange(t *testing.T) {
 				t.Fatalf("got %s with %v, want %s with %s = %v", d.RoutingKey, d.Headers, key, header, value)
 			}
 		}
+		for i, m := range n { // the leader publishes the event, whichever node the user has asked
+			app, err := m.logIn("app", "/")
+			check(t, err)
+			app.declare(fmt.Sprint("of-app-", i), nil)
+			expect("queue.created", "user_who_performed_action", "app")
+		}
 		other := n[1].client().declare("orders", nil)
 		expect("queue.created", "name", "orders")
+		listed := slices.MaxFunc(n[1].current.Load().clients.Clients(), func(a, b clients.Client) int { return cmp.Compare(a.Connection.PID.ID, b.Connection.PID.ID) })
 		n[2].do(&state.SetUserPassword{Name: "app"})
 		expect("user.password.cleared", "name", "app")
 		other.consume("orders")
 		expect("consumer.created", "queue", "orders")
 		check(t, other.conn.Close())
-		expect("consumer.deleted", "queue", "orders")
-		expect("connection.closed", "node", "rabbit@b")
+		expect("consumer.deleted", "channel", listed.Channels[0].PID.String())
+		expect("connection.closed", "pid", listed.Connection.PID.String())
 		c.empties("events") // each came once, though all nodes apply the metadata
 	})
 }

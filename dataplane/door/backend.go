@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/dataplane/message"
+	"warren/metadata/base/clock"
 )
 
 // Backend is the broker behind an [Acceptor]. Its methods may be called from any goroutine.
@@ -156,6 +157,8 @@ type ConnectionInfo struct {
 	Details Table
 	// RemoteName and LocalName are shown instead of the IP addresses, unless they are empty.
 	RemoteName, LocalName string
+	Connected             clock.Real // when the connection was accepted
+	Direct                bool       // the connection comes from within this process; see Client.LocalUser
 }
 
 // Name is the connection's name as operators see it: "peer:port -> host:port".

@@ -62,7 +62,6 @@ type Client struct {
 	conn                Conn // the protocol's side of the connection
 	cancel              context.CancelCauseFunc
 	returnTicket        func()          // see ReturnTicket
-	connected           clock.Real      // when the connection was accepted
 	open                atomic.Bool     // the connection has a session, and is listed
 	passedThrough       atomic.Bool     // it is logged in, and another cluster serves it
 	waiting             atomic.Int64    // before the login: since when the node waits for input, in ms since 1970; 0: it does not wait
@@ -79,8 +78,10 @@ func newClient(d *Acceptor, nc net.Conn, local *User) *Client {
 	id := d.nextID.Add(1)
 	c := &Client{
 		Socket: newMeter(nc, d.cfg.Sockets), Log: d.cfg.Logger.With("connection", id, "remote", nc.RemoteAddr().String()),
-		Info: ConnectionInfo{ID: id, Remote: nc.RemoteAddr(), Local: nc.LocalAddr()}, LocalUser: local,
-		door: d, connected: clock.Read(d.cfg.Clock).Real, returnTicket: func() {},
+		Info: ConnectionInfo{
+			ID: id, Remote: nc.RemoteAddr(), Local: nc.LocalAddr(), Connected: clock.Read(d.cfg.Clock).Real, Direct: local != nil,
+		},
+		door: d, LocalUser: local, returnTicket: func() {},
 	}
 	c.Socket.buffer = d.receiveBuffers.Open(receivebuffer.Descriptor(func(f func(int)) { withDescriptor(nc, f) }))
 	// The account tracks the socket's spooled output as well as the messages that the protocol holds.

@@ -69,15 +69,10 @@ func (c *Client) Describe() Description {
 // brief describes the connection and its channels, without the client's properties and the protocol's details.
 func (c *Client) brief() Description {
 	traffic := c.Socket.own.Counts()
-	d := Description{ConnectionInfo: c.Info, Session: c.Session, Info: info.Connection{
-		User: c.Info.User.Name, VHost: c.Info.VHost, State: "running", Mechanism: c.Info.Mechanism, FrameMax: c.Info.FrameMax,
-		ChannelMax: c.Info.ChannelMax, Heartbeat: c.Info.HeartbeatSeconds, ConnectedAt: int64(c.connected),
-		Received: traffic.Received, Reads: traffic.Reads, Sent: traffic.Sent,
-		Writes: traffic.Writes, Pending: pending(c.Socket.Conn), Protocol: c.Info.Protocol,
-	}}
-	d.Info.PeerHost, d.Info.PeerPort = hostPort(c.Info.Remote)
-	d.Info.Host, d.Info.Port = hostPort(c.Info.Local)
-	d.Info.PeerHost, d.Info.Host = cmp.Or(c.Info.RemoteName, d.Info.PeerHost), cmp.Or(c.Info.LocalName, d.Info.Host)
+	d := Description{ConnectionInfo: c.Info, Session: c.Session, Info: c.Info.Brief()}
+	d.Info.Received, d.Info.Reads = traffic.Received, traffic.Reads
+	d.Info.Sent, d.Info.Writes = traffic.Sent, traffic.Writes
+	d.Info.Pending = pending(c.Socket.Conn)
 	switch {
 	case c.conn.Closing():
 		d.Info.State = "closing"
@@ -92,6 +87,18 @@ func (c *Client) brief() Description {
 	d.Info.Channels = uint64(len(d.Channels))
 	slices.SortFunc(d.Channels, func(a, b info.Channel) int { return int(a.Number) - int(b.Number) })
 	return d
+}
+
+// Brief describes what the login has settled, without the client's properties and the protocol's details.
+func (c ConnectionInfo) Brief() info.Connection {
+	out := info.Connection{
+		User: c.User.Name, VHost: c.VHost, State: "running", Mechanism: c.Mechanism, FrameMax: c.FrameMax, ChannelMax: c.ChannelMax,
+		Heartbeat: c.HeartbeatSeconds, ConnectedAt: int64(c.Connected), Protocol: c.Protocol,
+	}
+	out.PeerHost, out.PeerPort = hostPort(c.Remote)
+	out.Host, out.Port = hostPort(c.Local)
+	out.PeerHost, out.Host = cmp.Or(c.RemoteName, out.PeerHost), cmp.Or(c.LocalName, out.Host)
+	return out
 }
 
 // hostPort splits an address into its host and port. An address without a port, such as that of a pipe, is returned whole as the

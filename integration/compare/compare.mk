@@ -59,4 +59,4 @@ compare-prometheus: build ## check the packaged alerts and dashboard with a Prom
 
 compare-management: build ## run Ansible's and Puppet's modules and rabbit-hole's tests against Warren (needs root, and ports 5672 and 15672)
 	.ci/need ansible-playbook=ansible,python3-requests puppet=puppet-agent,puppet-module-puppetlabs-rabbitmq
-	$(GO) test -tags compare -timeout 30m -count=1 -v -run 'TestAnsible|TestPuppet|TestRabbitHole' ./integration/compare
+	$(GO) test -tags compare -timeout 30m -count=1 -v -run 'TestAnsible|TestPuppet|TestRabbitHole|TestEventsOfRabbitMQ' ./integration/compare

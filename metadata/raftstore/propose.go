@@ -64,6 +64,7 @@ func (s *Store) propose(ctx context.Context, cmd state.Command) (state.Result, e
 func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, error) {
 	req, end := s.requests.begin()
 	defer end()
+	req.Author = Author(ctx)
 	data, err := state.Encode(cmd, req)
 	if err != nil {
 		return state.Result{}, err

@@ -50,6 +50,9 @@ func (s *State) Apply(index uint64, data []byte) (Result, []Change) {
 	r.Index = index
 	s.rememberResult(req, r)
 	changes := s.changes
+	for i := range changes {
+		changes[i].Author = req.Author
+	}
 	s.changes, s.changeIndexByQueue = nil, nil
 	return r, changes
 }

@@ -62,6 +62,7 @@ type Change struct {
 	Exchange  *Exchange
 	Binding   *Binding
 	Tombstone *Tombstone
+	Author    string // see Request.Author
 }
 
 // Route identifies a queue, an exchange or a binding. A node that has not yet learnt of such an object would drop the messages that are

@@ -35,6 +35,8 @@ type Request struct {
 	Seq uint64 `msgpack:"q"`
 	// Lowest is the lowest Seq that the process may still retry. The results of lower numbers are forgotten.
 	Lowest uint64 `msgpack:"l"`
+	// Author is the user who has asked for the command, or "" for the broker itself. It only labels the changes, so older nodes may ignore it.
+	Author string `msgpack:"u,omitempty"`
 }
 
 // errUnknown: the command's number is not known here.

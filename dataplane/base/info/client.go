@@ -1,6 +1,7 @@
 package info
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -32,6 +33,17 @@ type Connection struct {
 	Protocol string `json:"-" msgpack:"protocol,omitempty"`
 	// Details are properties that appear only in the protocol's own list of connections.
 	Details Arguments `json:"-" msgpack:"details,omitempty"`
+}
+
+// ProtocolAMQP091 is the name of AMQP 0-9-1, whose connections have an empty Protocol.
+const ProtocolAMQP091 = "AMQP 0-9-1"
+
+// ProtocolName returns the connection's protocol with its version.
+func (c Connection) ProtocolName() string { return cmp.Or(c.Protocol, ProtocolAMQP091) }
+
+// IsMQTT reports whether a connection's Protocol is MQTT, with or without a WebSocket.
+func IsMQTT(protocol string) bool {
+	return strings.HasPrefix(protocol, ProtocolMQTT) || strings.HasPrefix(protocol, ProtocolWebMQTT)
 }
 
 // ProtocolAMQP10 is the Protocol of an AMQP 1.0 connection.

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/clients/mqttsession"
 	"warren/dataplane/broker/clients/session"
+	"warren/dataplane/broker/cluster/events"
 	"warren/dataplane/door"
 	"warren/metadata/base/bounds"
 )
@@ -31,7 +32,9 @@ func (b backend) Authenticate(ctx context.Context, c door.Credentials) (door.Use
 	if err != nil {
 		name = "user.authentication.failure"
 	}
-	b.s.cfg.Node.Event(name, "name", bounds.ClipForLog(c.Username, bounds.Name), "peer", addressText(c.Remote))
+	b.s.cfg.Node.Event(name, func() []any {
+		return []any{"name", bounds.ClipForLog(c.Username, bounds.Name), "peer", addressText(c.Remote)}
+	})
 	return user, err
 }
 
@@ -93,7 +96,7 @@ func (b backend) Open(ctx context.Context, info door.ConnectionInfo) (door.Sessi
 		return nil, door.Errorf(door.NotAllowed, "the login of user '%s' was ended by an operator; log in again", info.User.Name)
 	}
 	accounts.OnPermissionLoss(info.User, c.permissionLost)
-	c.event("connection.created", "name", info.Name(), "node", b.s.cfg.Self.Name)
+	c.event("connection.created")
 	// A Credential is a login that expires, such as an access token.
 	if pass := info.User.Credential; pass != nil {
 		c.expiryTimer = time.AfterFunc(math.MaxInt64, c.expire) // expire reads c.expiryTimer, so the field is set before the timer can fire
@@ -184,10 +187,14 @@ func (c *connection) UpdateSecret(ctx context.Context, secret, reason string) er
 	return nil
 }
 
-// event publishes an event for operators, with the connection's user, virtual host and peer.
-func (c *connection) event(name string, fields ...any) {
-	info := c.Info()
-	c.server.cfg.Node.Event(name, append([]any{"user", info.User.Name, "vhost", info.VHost, "peer", addressText(info.Remote)}, fields...)...)
+// event publishes an event that describes the connection.
+func (c *connection) event(name string) {
+	c.server.cfg.Node.Event(name, func() []any {
+		about := c.Info()
+		described := c.Complete(about.Brief())
+		described.Properties = about.ClientProperties.Describe()
+		return events.OfConnection(described, addressText(about.Remote), about.Direct)
+	})
 }
 
 // OpenChannel implements door.Session.
@@ -200,7 +207,9 @@ func (c *connection) OpenChannel(ctx context.Context, info door.ChannelInfo, sin
 		ch.Close(ctx)
 		return nil, err
 	}
-	c.event("channel.created", "number", int64(info.Number))
+	c.server.cfg.Node.Event("channel.created", func() []any {
+		return append(events.OfChannel(c.DescribeChannel(info)), "peer", addressText(c.Info().Remote))
+	})
 	return ch, nil
 }
 
@@ -210,6 +219,6 @@ func (c *connection) Close(ctx context.Context) {
 		c.expiryTimer.Stop()
 	}
 	c.Session.Close(ctx)
-	c.event("connection.closed", "name", c.Info().Name(), "node", c.server.cfg.Self.Name)
+	c.event("connection.closed")
 	c.server.open.remove(c)
 }

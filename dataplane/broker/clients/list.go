@@ -8,7 +8,6 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/accounts"
-	"warren/dataplane/broker/auth/clienttls"
 	"warren/dataplane/door"
 	"warren/metadata/base/retry"
 )
@@ -73,20 +72,14 @@ const maxClientName = 100
 // Channels adds its channels and omits the client's properties, and Consumers adds the consumers as well.
 func (s *Server) client(d door.Description, detail Detail) Client {
 	c := d.Session.(*connection)
-	out := Client{Connection: d.Info}
-	out.Connection.PID = s.pid(c)
-	if d.TLS != nil {
-		out.Connection.TLS = clienttls.Describe(d.TLS)
-	}
+	out := Client{Connection: c.Complete(d.Info)}
 	if detail == Connections {
 		return out
 	}
 	out.Connection.Properties = nil
 	for _, ch := range d.Channels {
-		// A channel's PID is that of its connection, with the channel's own serial number.
 		id := ch.PID.Serial
-		ch.PID = out.Connection.PID
-		ch.PID.Serial = id
+		ch.PID = c.ChannelPID(id)
 		ch.MessageStats = c.MessageStats(id)
 		out.Channels = append(out.Channels, ch)
 		if detail != Consumers {
@@ -113,7 +106,7 @@ func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uin
 		}
 	}
 	for _, c := range s.openClients() {
-		pid := s.pid(c.Session.(*connection))
+		pid := c.Session.(*connection).PID()
 		if !which.selects(pid, c.Info.User, c.Info.VHost) || which.Limit > 0 && closed >= which.Limit {
 			continue
 		}
@@ -137,10 +130,6 @@ func (s *Server) CloseNumbered(numbers map[uint64]bool, reason string) (closed u
 		}
 	}
 	return closed
-}
-
-func (s *Server) pid(c *connection) info.PID {
-	return info.PID{Node: s.cfg.Self.Name, Creation: s.cfg.Self.Incarnation, ID: c.Number()}
 }
 
 // selects reports whether the selection includes a connection: by its number, else by its user, else by its virtual host.

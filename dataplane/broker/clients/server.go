@@ -34,7 +34,7 @@ type Node interface {
 	// Alarm says why publishers are blocked, in RabbitMQ's words; "" if they are not.
 	Alarm() string
 	// Event reports an event to the operators who watch the node. fields alternates between names and values.
-	Event(name string, fields ...any)
+	Event(name string, fields func() []any)
 }
 
 // Config configures a Server. Every field is required unless its comment allows nil.

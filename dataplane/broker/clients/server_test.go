@@ -161,10 +161,10 @@ func (n node) ClosedReason() string                                        { ret
 func (n node) Alarm() string                                               { return n.get(&n.alarm) }
 func (r *rig) get(s *string) string                                        { r.mu.Lock(); defer r.mu.Unlock(); return *s }
 func (r *rig) set(s *string, to string)                                    { r.mu.Lock(); defer r.mu.Unlock(); *s = to }
-func (n node) Event(name string, fields ...any) {
+func (n node) Event(name string, fields func() []any) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.events = append(n.events, name+" "+fmt.Sprint(fields...))
+	n.events = append(n.events, name+" "+fmt.Sprint(fields()...))
 }
 
 // address is where the server listens.

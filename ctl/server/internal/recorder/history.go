@@ -50,8 +50,8 @@ const silentClientsPause = time.Minute
 // followEvents adds to the history the events that only this node sees: its alarms, detours of its links, clients that miss heartbeats, and
 // messages that are lost or in doubt.
 func (r *Recorder) followEvents() {
-	silentClientNoted := map[string]time.Time{}              // by virtual host
-	_ = r.n.Events.Watch(r.ctx, func(h events.Event) error { // it ends with the context
+	silentClientNoted := map[string]time.Time{}                       // by virtual host
+	_ = r.n.Events.WatchIncidents(r.ctx, func(h events.Event) error { // it ends with the context
 		about := map[string]any{}
 		for _, f := range h.Fields {
 			about[f.Name] = f.Value

@@ -70,10 +70,7 @@ func (p *Publisher) PublishEvent(e events.Event) {
 	build := func() (message.Message, error) {
 		headers := door.Table{"timestamp_in_ms": e.At.UnixMilli()}
 		for _, f := range e.Fields {
-			headers[f.Name] = f.Value
-			if n, ok := f.Value.(uint64); ok {
-				headers[f.Name] = int64(n) // not all clients read the field type of a uint64
-			}
+			headers[f.Name] = headerValue(f.Value)
 		}
 		encoded, err := property.Append(nil, property.List{
 			Present: property.Headers | property.DeliveryMode | property.Timestamp,
@@ -81,7 +78,13 @@ func (p *Publisher) PublishEvent(e events.Event) {
 		})
 		return message.Message{Exchange: state.EventExchange, RoutingKey: e.Name, Properties: encoded, Persistent: true}, err
 	}
+	var size int64
+	for _, f := range e.Fields {
+		if t, isTable := f.Value.(events.Table); isTable { // only a table can be large
+			size += int64(t.Bytes)
+		}
+	}
 	for _, vhost := range p.cfg.Routes.EventVhosts() {
-		p.enqueue(pending{vhost: vhost, build: build})
+		p.enqueue(pending{vhost: vhost, size: size, build: build})
 	}
 }

@@ -72,6 +72,6 @@ func (s *Session) CountUnqueued(deliveries int) {
 // Propose has the cluster execute a metadata command for the connection. A refusal is a *door.Error. The caller must have checked the
 // permissions.
 func (s *Session) Propose(ctx context.Context, cmd state.Command) error {
-	_, err := s.service.cfg.Node.Propose(ctx, cmd)
+	_, err := s.service.cfg.Node.Propose(s.asAuthor(ctx), cmd)
 	return refusal(err)
 }

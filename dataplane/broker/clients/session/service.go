@@ -85,8 +85,8 @@ type Config struct {
 	Traffic *traffic.Registry
 	// Tracer receives the messages of the virtual hosts that are traced.
 	Tracer *firehose.Publisher
-	// Event, if not nil, reports events of channels and consumers to observers. fields alternates between names and values.
-	Event func(name string, fields ...any)
+	// Event, if not nil, reports events of channels and consumers to observers. It calls fields only if there is an observer.
+	Event func(name string, fields func() []any)
 	// EventVhost is the virtual host in which an administrator's binding creates the event exchange.
 	EventVhost string
 	// StallTimer measures how long the cluster has waited for its disks. It may be nil.

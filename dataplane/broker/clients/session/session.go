@@ -124,7 +124,7 @@ func (s *Session) Close(ctx context.Context) {
 // executed later, so it stays counted as unsettled, and Close then starts a search for orphans.
 func (s *Session) declareExclusive(ctx context.Context, cmd *state.DeclareQueue) (state.Result, error) {
 	s.countPendingExclusive(+1)
-	r, err := s.service.cfg.Node.Propose(ctx, cmd)
+	r, err := s.service.cfg.Node.Propose(s.asAuthor(ctx), cmd)
 	if err != nil {
 		return r, err
 	}

@@ -33,7 +33,7 @@ type topology struct {
 
 // propose has a command executed; the error is a *state.Error if it was refused.
 func (c *topology) propose(ctx context.Context, cmd state.Command) (state.Result, error) {
-	return c.service.cfg.Node.Propose(ctx, cmd)
+	return c.service.cfg.Node.Propose(c.sess.asAuthor(ctx), cmd)
 }
 
 // ExchangeDeclare implements door.ChannelBackend. A passive declaration only finds the exchange. A new delayed or history exchange
@@ -384,7 +384,7 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 
 // QueueDelete implements door.ChannelBackend. Deleting a queue that does not exist is no error.
 func (c *topology) QueueDelete(ctx context.Context, d door.QueueDelete) (uint32, error) {
-	ctx, done := c.sess.whileAllowed(ctx, d.Name, c.access.checkConfigure)
+	ctx, done := c.sess.whileAllowed(c.sess.asAuthor(ctx), d.Name, c.access.checkConfigure)
 	defer done()
 	if err := c.access.checkConfigure(d.Name); err != nil {
 		return 0, err

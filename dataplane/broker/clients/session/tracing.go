@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"warren/dataplane/broker/clients/firehose"
+	"warren/dataplane/broker/cluster/events"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/metadata/state"
@@ -43,13 +44,12 @@ func (c *channel) traceDeliveries(ds []origin.Delivery) {
 
 // consumerEvent tells observers that a consumer has come or gone.
 func (c *channel) consumerEvent(name string, k consumer) {
-	c.event(name, "consumer_tag", k.Tag, "queue", k.Queue, "exclusive", k.Exclusive, "ack_required", k.Ack, "prefetch_count", int64(k.Prefetch))
+	c.event(name, func() []any { return events.OfConsumer(k.Consumer, c.sess.DescribeChannel(c.info)) })
 }
 
-// event publishes an event with the given fields, and adds the channel's virtual host, user and number.
-func (c *channel) event(name string, fields ...any) {
+func (c *channel) event(name string, fields func() []any) {
 	if publish := c.service.cfg.Event; publish != nil {
-		publish(name, append(fields, "vhost", c.vhost, "user", c.sess.info.User.Name, "number", int64(c.info.Number))...)
+		publish(name, fields)
 	}
 }
 
@@ -60,7 +60,11 @@ func (c *channel) publishCloseEvents() {
 	for _, k := range c.consumers {
 		c.consumerEvent("consumer.deleted", k)
 	}
-	c.event("channel.closed")
+	c.event("channel.closed", func() []any {
+		about := c.sess.DescribeChannel(c.info)
+		about.Consumers = uint64(len(c.consumers))
+		return events.OfChannel(about)
+	})
 }
 
 // provideEventExchange creates the event exchange when an administrator binds to it. Other users cannot create it that way, because events

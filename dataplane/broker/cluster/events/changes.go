@@ -32,34 +32,28 @@ func publishChange(c state.Change, publish func(name string, fields ...any)) {
 	case state.NodeForgotten:
 		publish("node.deleted", "node", c.OldNode.Name)
 	case state.QueueCreated:
-		publish("queue.created", "name", c.Queue.Name, "vhost", c.Queue.Vhost, "durable", c.Queue.Durable,
-			"auto_delete", c.Queue.AutoDelete, "exclusive", c.Queue.Exclusive, "type", c.Queue.DeclaredType().String(), "node", c.Queue.Master)
+		publish("queue.created", ofQueue(c.Queue, c.Author)...)
 	case state.QueueChanged:
 		publishQueueChange(c.OldQueue, c.Queue, publish)
 	case state.QueueDeleted:
-		publish("queue.deleted", "name", c.OldQueue.Name, "vhost", c.OldQueue.Vhost)
-	case state.ExchangeCreated, state.ExchangeDeleted:
-		name := "exchange.created"
-		if c.Kind == state.ExchangeDeleted {
-			name = "exchange.deleted"
-		}
-		publish(name, "name", c.Exchange.Name, "vhost", c.Exchange.Vhost, "type", c.Exchange.Type, "durable", c.Exchange.Durable)
-	case state.BindingAdded, state.BindingRemoved:
-		name := "binding.created"
-		if c.Kind == state.BindingRemoved {
-			name = "binding.deleted"
-		}
-		publish(name, "source_name", c.Binding.Source, "vhost", c.Binding.Vhost, "destination_name", c.Binding.Destination,
-			"destination_kind", string(c.Binding.Kind), "routing_key", c.Binding.RoutingKey)
+		publish("queue.deleted", ofQueue(c.OldQueue, c.Author)...)
+	case state.ExchangeCreated:
+		publish("exchange.created", ofExchange(c.Exchange, c.Author)...)
+	case state.ExchangeDeleted:
+		publish("exchange.deleted", ofExchange(c.Exchange, c.Author)...)
+	case state.BindingAdded:
+		publish("binding.created", ofBinding(c.Binding, c.Author)...)
+	case state.BindingRemoved:
+		publish("binding.deleted", ofBinding(c.Binding, c.Author)...)
 	case state.PoliciesChanged:
 		publish("policies.changed", "vhost", c.Vhost)
 	case state.VhostCreated:
-		publish("vhost.created", "name", c.Vhost)
+		publish("vhost.created", "name", c.Vhost, authorField, authorOf(c.Author))
 	case state.VhostDeleted:
-		publish("vhost.deleted", "name", c.Vhost)
+		publish("vhost.deleted", "name", c.Vhost, authorField, authorOf(c.Author))
 	case state.UsersChanged:
 		if c.User != "" { // only a deletion names its user
-			publish("user.deleted", "name", c.User)
+			publish("user.deleted", "name", c.User, authorField, authorOf(c.Author))
 		} else {
 			publish("users.changed")
 		}

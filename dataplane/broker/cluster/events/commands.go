@@ -9,61 +9,62 @@ import (
 // Executed publishes the events of a command that this node has proposed successfully. They are derived from the command, because the
 // resulting changes of the metadata do not say which user, permission, policy or parameter is meant. Passwords are left out, and so are the
 // values of parameters, which may contain passwords.
-func (s *Stream) Executed(cmd state.Command) {
+func (s *Stream) Executed(cmd state.Command, author string) {
 	if !s.hasAudience(false) { // false: the events are not shared, since only the proposing node sees them
 		return
 	}
+	publish := func(name string, fields ...any) { s.Publish(name, append(fields, authorField, authorOf(author))...) }
 	switch c := cmd.(type) {
 	case *state.Import:
 		for _, data := range c.Commands {
 			if part, _, _, err := state.Decode(data); err == nil {
-				s.Executed(part)
+				s.Executed(part, author)
 			}
 		}
 	case *state.PutUser:
-		s.Publish("user.created", "name", c.User.Name)
+		publish("user.created", "name", c.User.Name)
 	case *state.SetUserPassword:
 		name := "user.password.changed"
 		if len(c.PasswordHash) == 0 {
 			name = "user.password.cleared"
 		}
-		s.Publish(name, "name", c.Name)
+		publish(name, "name", c.Name)
 	case *state.SetUserTags:
-		s.Publish("user.tags.set", "name", c.Name, "tags", strings.Join(c.Tags, ","))
+		publish("user.tags.set", "name", c.Name, "tags", strings.Join(c.Tags, ","))
 	case *state.SetPermission:
 		p := c.Permission
-		s.Publish("permission.created", "user", p.User, "vhost", p.Vhost, "configure", p.Configure, "write", p.Write, "read", p.Read)
+		publish("permission.created", "user", p.User, "vhost", p.Vhost, "configure", p.Configure, "write", p.Write, "read", p.Read)
 	case *state.ClearPermission:
-		s.Publish("permission.deleted", "user", c.User, "vhost", c.Vhost)
+		publish("permission.deleted", "user", c.User, "vhost", c.Vhost)
 	case *state.SetTopicPermission:
 		p := c.Permission
-		s.Publish("topic.permission.created", "user", p.User, "vhost", p.Vhost, "exchange", p.Exchange, "write", p.Write, "read", p.Read)
+		publish("topic.permission.created", "user", p.User, "vhost", p.Vhost, "exchange", p.Exchange, "write", p.Write, "read", p.Read)
 	case *state.ClearTopicPermission:
-		s.Publish("topic.permission.deleted", "user", c.User, "vhost", c.Vhost)
+		publish("topic.permission.deleted", "user", c.User, "vhost", c.Vhost)
 	case *state.SetPolicy:
 		p := c.Policy
-		s.Publish(policyEvent(c.Operator, "set"), "name", p.Name, "vhost", p.Vhost, "pattern", p.Pattern, "priority", int64(p.Priority),
+		publish(policyEvent(c.Operator, "set"), "name", p.Name, "vhost", p.Vhost, "pattern", p.Pattern, "priority", int64(p.Priority),
 			"apply-to", string(p.ApplyTo), "definition", string(p.Definition.JSON()))
 	case *state.ClearPolicy:
-		s.Publish(policyEvent(c.Operator, "cleared"), "name", c.Name, "vhost", c.Vhost)
+		publish(policyEvent(c.Operator, "cleared"), "name", c.Name, "vhost", c.Vhost)
 	case *state.SetParameter:
-		s.Publish("parameter.set", "name", c.Name, "vhost", c.Vhost, "component", c.Component)
+		publish("parameter.set", "name", c.Name, "vhost", c.Vhost, "component", c.Component)
 	case *state.ClearParameter:
-		s.Publish("parameter.cleared", "name", c.Name, "vhost", c.Vhost, "component", c.Component)
+		publish("parameter.cleared", "name", c.Name, "vhost", c.Vhost, "component", c.Component)
 	case *state.AlterQueue:
-		s.Publish("queue.altered", "name", c.Name, "vhost", c.Vhost, "durable", c.To.Durable)
+		publish("queue.altered", "name", c.Name, "vhost", c.Vhost, "durable", c.To.Durable)
 	case *state.PauseQueue:
 		name := "queue.resumed"
 		if c.On {
 			name = "queue.paused"
 		}
-		s.Publish(name, "name", c.Queue, "vhost", c.Vhost)
+		publish(name, "name", c.Queue, "vhost", c.Vhost)
 	case *state.SetVhostLimits:
 		name := "vhost.limits.set"
 		if len(c.Limits) == 0 {
 			name = "vhost.limits.cleared"
 		}
-		s.Publish(name, "name", "limits", "vhost", c.Vhost)
+		publish(name, "name", "limits", "vhost", c.Vhost)
 	}
 }
 

@@ -83,7 +83,7 @@ func TestChanges(t *testing.T) {
 		{"maintenance", func() { m.Must(&state.SetDraining{Node: "b", On: true}) }, "node.draining=b", "", ""},
 		{"delete", func() { m.Must(&state.DeleteQueue{Vhost: "/", Name: "q"}) }, "queue.deleted", "queue_deleted", ""},
 		{"a node is forgotten", func() { m.Declare("only", "b"); m.Must(down("b", 1<<11)); m.Must(&state.ForgetNode{Node: "b"}) },
-			"queue.created=b node.down=b queue.down=b queue.deleted node.deleted=b", "",
+			"queue.created=b node.down=b queue.down=b queue.deleted=b node.deleted=b", "",
 			`level=ERROR msg="queue is down until a synchronised copy returns" master=b synchronised=[b]` + "\n" +
 				`level=WARN msg="queue deleted: its only copy was on a node that was forgotten" peer=b`},
 		{"exchange", func() { m.Must(&state.DeclareExchange{Vhost: "/", Name: "e", Type: "direct"}) }, "exchange.created", "", ""},
@@ -128,7 +128,7 @@ func TestOneNodeLogs(t *testing.T) {
 func TestStream(t *testing.T) {
 	register := traffic.NewRegistry()
 	s := New(self, register)
-	s.ClientEvent("connection.created", "name", "before")
+	s.ClientEvent("connection.created", func() []any { return []any{"name", "before"} })
 	full := errors.New("the watcher has enough")
 	var got []string
 	watching := make(chan error)
@@ -145,14 +145,15 @@ func TestStream(t *testing.T) {
 		})
 	}()
 	brokertest.Until(t, "the watcher", s.feed.HasFollowers)
-	s.ClientEvent("connection.closed", "name", "c", "port", 7)
-	s.ClientEvent("user.authentication.success")
+	s.ClientEvent("connection.closed", func() []any { return []any{"name", "c", "port", 7} })
+	s.ClientEvent("user.authentication.success", func() []any { return nil })
 	s.Apply(state.Change{Kind: state.QueueCreated, Queue: &state.Queue{Name: "q", Vhost: "/", Master: self}})
 	if err := <-watching; !errors.Is(err, full) {
 		t.Errorf("the watcher ended with %v", err)
 	}
 	want := []string{"connection.closed[{name c} {port 7}]", "user.authentication.success[]",
-		"queue.created[{name q} {vhost /} {durable false} {auto_delete false} {exclusive false} {type classic} {node rabbit@a}]"}
+		"queue.created[{name q} {vhost /} {durable false} {auto_delete false} {exclusive false} {arguments {[] false 0}} {owner_pid } " +
+			"{type classic} {user_who_performed_action rmq-internal} {node rabbit@a}]"}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("events %q, want %q", got, want)
 	}

@@ -19,7 +19,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Event is one event. The values of Fields are strings, booleans and integers.
+// Event is one event. The values of Fields are strings, booleans, integers and the types of objects.go.
 type Event struct {
 	Name   string
 	At     time.Time
@@ -38,6 +38,9 @@ type Stream struct {
 	self    string
 	traffic *traffic.Registry
 	feed    broadcast.Feed[Event]
+	// incidents carries only the events of Publish and PublishShared. Its watcher is always there, and must not make the node describe every
+	// connection and queue.
+	incidents broadcast.Feed[Event]
 
 	exchange atomic.Pointer[Exchange]
 }
@@ -59,7 +62,7 @@ func (s *Stream) Connect(x Exchange) (disconnect func()) {
 // hasAudience reports whether a watcher or the exchange would receive an event. shared says that every node sees the event.
 func (s *Stream) hasAudience(shared bool) bool {
 	x := s.exchange.Load()
-	return s.feed.HasFollowers() || x != nil && (*x).WantsEvents(shared)
+	return s.feed.HasFollowers() || (x != nil && (*x).WantsEvents(shared))
 }
 
 // New makes the stream of the node called self. It also counts the events of connections and queues in traffic.
@@ -69,7 +72,16 @@ func New(self string, traffic *traffic.Registry) *Stream {
 
 // Watch calls row for each event from now on. It returns nil when ctx ends, or the error of row.
 func (s *Stream) Watch(ctx context.Context, row func(Event) error) error {
-	w := s.feed.Follow()
+	return watch(ctx, &s.feed, row)
+}
+
+// WatchIncidents is Watch for the events of Publish and PublishShared, such as alarms and lost messages.
+func (s *Stream) WatchIncidents(ctx context.Context, row func(Event) error) error {
+	return watch(ctx, &s.incidents, row)
+}
+
+func watch(ctx context.Context, feed *broadcast.Feed[Event], row func(Event) error) error {
+	w := feed.Follow()
 	defer w.Close()
 	return w.Each(ctx, func(e Event, missed int) error {
 		e.Missed = missed
@@ -78,15 +90,17 @@ func (s *Stream) Watch(ctx context.Context, row func(Event) error) error {
 }
 
 // Publish hands an event to the watchers. fields alternates names and values.
-func (s *Stream) Publish(name string, fields ...any) { s.publish(false, name, fields) }
+func (s *Stream) Publish(name string, fields ...any) {
+	s.incidents.Send(s.publish(false, name, fields))
+}
 
 // PublishShared is Publish for an event that every node sees.
-func (s *Stream) PublishShared(name string, fields ...any) { s.publish(true, name, fields) }
+func (s *Stream) PublishShared(name string, fields ...any) {
+	s.incidents.Send(s.publish(true, name, fields))
+}
 
-func (s *Stream) publish(shared bool, name string, fields []any) {
-	if !s.hasAudience(shared) {
-		return
-	}
+// publish hands an event to the watchers of Watch and to the exchange, and returns it.
+func (s *Stream) publish(shared bool, name string, fields []any) Event {
 	e := Event{Name: name, At: clock.Read(s.traffic.Clock).Real.Time()}
 	for i := 0; i+1 < len(fields); i += 2 {
 		e.Fields = append(e.Fields, Field{fields[i].(string), fields[i+1]})
@@ -95,17 +109,20 @@ func (s *Stream) publish(shared bool, name string, fields []any) {
 	if x := s.exchange.Load(); x != nil && (*x).WantsEvents(shared) {
 		(*x).PublishEvent(e)
 	}
+	return e
 }
 
-// ClientEvent publishes an event of a client of this node, and counts it.
-func (s *Stream) ClientEvent(name string, fields ...any) {
+// ClientEvent publishes an event of a client of this node, and counts it. It calls fields only if somebody would receive the event.
+func (s *Stream) ClientEvent(name string, fields func() []any) {
 	switch name {
 	case "connection.created":
 		s.traffic.Node.Count(info.ConnectionCreated, 1)
 	case "connection.closed":
 		s.traffic.Node.Count(info.ConnectionClosed, 1)
 	}
-	s.Publish(name, fields...)
+	if s.hasAudience(false) {
+		s.publish(false, name, fields())
+	}
 }
 
 // Apply publishes the events of a change of the metadata. It also counts the creation, deletion and promotion of queues whose master is or
@@ -115,6 +132,6 @@ func (s *Stream) Apply(c state.Change) {
 		s.traffic.Node.Count(d, 1)
 	}
 	if s.hasAudience(true) { // Skipped if nobody listens, because a node's death may delete thousands of queues, and a failover waits for this.
-		publishChange(c, s.PublishShared)
+		publishChange(c, func(name string, fields ...any) { s.publish(true, name, fields) })
 	}
 }

@@ -83,3 +83,28 @@ func TestSlowWatcher(t *testing.T) {
 		}
 	})
 }
+
+// The node's history always watches. That must not make the node describe every connection.
+func TestWatcherOfIncidentsIsNoAudienceForClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(self, traffic.NewRegistry())
+		var seen []string
+		go func() {
+			_ = s.WatchIncidents(t.Context(), func(e Event) error {
+				seen = append(seen, e.Name)
+				return nil
+			})
+		}()
+		synctest.Wait()
+		s.ClientEvent("connection.created", func() []any {
+			t.Error("the connection is described")
+			return nil
+		})
+		s.PublishShared("alarm.set")
+		s.Publish("queue.messages.lost")
+		synctest.Wait()
+		if !slices.Equal(seen, []string{"alarm.set", "queue.messages.lost"}) {
+			t.Errorf("the watcher saw %q", seen)
+		}
+	})
+}

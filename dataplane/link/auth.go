@@ -281,7 +281,9 @@ type acceptor struct {
 	cookies  func() [][]byte // the cookies that are accepted; a proof of any one suffices
 	identity func() Identity
 	served   func(net.Conn, Proto) bool // whether a protocol is served on a connection
-	cert     tls.Certificate            // for the TLS that the handshake adds by itself
+	// cert returns the certificate for the TLS that the handshake adds by itself. It is made at the first use, because that takes
+	// milliseconds, and a lone node may never need it.
+	cert func() (*tls.Certificate, error)
 }
 
 // accept does the handshake and returns the connection that takes the place of conn, and its protocol.
@@ -318,7 +320,7 @@ func (a *acceptor) accept(conn net.Conn) (net.Conn, Proto, error) {
 	}
 	if addsTLS(proto, conn) {
 		conn = tls.Server(belowTLS(proto, conn), &tls.Config{MinVersion: tls.VersionTLS13, CurvePreferences: handshakeCurves,
-			Certificates: []tls.Certificate{a.cert}, SessionTicketsDisabled: true})
+			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return a.cert() }, SessionTicketsDisabled: true})
 	}
 	t := transcript{proto: proto, nonces: [2][]byte{nonceC, answer[2:]}}
 	var err error
@@ -425,15 +427,15 @@ func secure(conn net.Conn, addr string, conf *tls.Config) net.Conn {
 var handshakeCurves = []tls.CurveID{tls.X25519, tls.CurveP256}
 
 // selfSignedCertificate makes a self-signed certificate, because TLS requires one. Nobody verifies it; see clientAuth.
-func selfSignedCertificate() (tls.Certificate, error) {
+func selfSignedCertificate() (*tls.Certificate, error) {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("link: make a key: %w", err)
+		return nil, fmt.Errorf("link: make a key: %w", err)
 	}
 	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("link: make a certificate: %w", err)
+		return nil, fmt.Errorf("link: make a certificate: %w", err)
 	}
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}, nil
+	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}, nil
 }

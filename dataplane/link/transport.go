@@ -82,11 +82,7 @@ func New(cfg Config) (*Transport, error) {
 		conns:    map[*trackedConn]struct{}{},
 		methods:  map[string]CallHandler{},
 	}
-	cert, err := selfSignedCertificate()
-	if err != nil {
-		return nil, errors.Join(err, ln.Close())
-	}
-	t.auth = acceptor{cookies: cfg.Cookies, identity: t.identity, served: t.serves, cert: cert}
+	t.auth = acceptor{cookies: cfg.Cookies, identity: t.identity, served: t.serves, cert: sync.OnceValues(selfSignedCertificate)}
 	t.calls = callPool{limit: cfg.MaxHandlers, queueLimit: cfg.MaxCalls, wg: &t.wg, methods: map[string]*methodCalls{}}
 	t.chunks.New = func() any { b := make([]byte, 0, chunkSize); return &b }
 	// All dialling goes through names, which wraps the configured Dial.

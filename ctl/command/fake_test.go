@@ -3,6 +3,7 @@ package command
 import (
 	"bytes"
 	"context"
+	"errors"
 	"encoding/json"
 	"net"
 	"slices"
@@ -109,7 +110,7 @@ func (f *fakeNode) nodeStatus(ctx context.Context, _ admin.None) (admin.NodeStat
 		return admin.NodeStatus{}, ctx.Err()
 	}
 	if f.stopped {
-		return admin.NodeStatus{}, admin.Errorf(admin.CodeUnavailable, "stopping")
+		return admin.NodeStatus{}, errors.New("the process has ended")
 	}
 	return f.status, nil
 }

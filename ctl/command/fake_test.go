@@ -3,8 +3,8 @@ package command
 import (
 	"bytes"
 	"context"
-	"errors"
 	"encoding/json"
+	"errors"
 	"net"
 	"slices"
 	"testing"

@@ -41,7 +41,7 @@ func (p *Proxy) hasSuccessor() bool {
 func (p *Proxy) awaitedSince(since time.Duration) (node string, awaited bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.confirms == nil || p.confirms.last > since {
+	if p.confirms != nil && p.confirms.last > since {
 		return "", false
 	}
 	for _, c := range p.channels {
@@ -52,12 +52,24 @@ func (p *Proxy) awaitedSince(since time.Duration) (node string, awaited bool) {
 	return "", false
 }
 
-// awaitsConfirm reports whether the channel's oldest unanswered publish to a queue wants a confirm, and had come by the
-// time since.
+// awaitsConfirm reports whether the channel has an unanswered publish to a queue that wants a confirm, and had come by the time since.
+// Publishes that want no confirm, such as a device's with QoS 0, may be ahead of it, and may even fill the proxy so that it is held.
 func (c *Channel) awaitsConfirm(p *Proxy, since time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// open holds the publishes that the queue has not answered, oldest first. seq is 0 for a publish that wants no confirm.
-	open := &c.queueUses[p].published.seqs
-	return open.Len() > 0 && open.At(0).seq != 0 && open.At(0).arrivedAt <= since
+	use := c.queueUses[p]
+	if use.published.awaitsConfirm(since) || use.repeated.awaitsConfirm(since) {
+		return true
+	}
+	return slices.ContainsFunc(c.held[p], func(h heldPublish) bool { return h.seq != 0 && h.arrivedAt <= since })
+}
+
+// awaitsConfirm reports whether the oldest unanswered publish that wants a confirm had come by the time since.
+func (n *numbering) awaitsConfirm(since time.Duration) bool {
+	for i := range n.seqs.Len() {
+		if at := n.seqs.At(i); at.seq != 0 && at.seq != wasAnswered {
+			return at.arrivedAt <= since
+		}
+	}
+	return false
 }

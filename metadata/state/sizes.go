@@ -7,7 +7,7 @@ import (
 )
 
 // CheckSizes refuses, with CodeInvalid, a command that would store something larger than the limits of package bounds. Proposers call it.
-// Apply does not, because nodes of 0.7.0 must come to the same result, and old logs must replay.
+// Apply does not, because nodes of older releases must come to the same result, and old logs must replay.
 func CheckSizes(cmd Command) error {
 	switch c := cmd.(type) {
 	case *DeclareQueue:
@@ -20,7 +20,9 @@ func CheckSizes(cmd Command) error {
 		return checkObject(KindExchange, c.Binding.Source, bounds.CheckLength("the routing key", c.Binding.RoutingKey, bounds.MaxShortName),
 			bounds.CheckLength("the argument table", c.Binding.Arguments, bounds.MaxArguments))
 	case *SetPolicy:
-		return checkObject(KindPolicy, c.Policy.Name, checkPatterns(c.Policy.Pattern))
+		key, _ := c.Policy.Definition.String("dead-letter-routing-key")
+		return checkObject(KindPolicy, c.Policy.Name, checkPatterns(c.Policy.Pattern),
+			bounds.CheckLength("the dead letter routing key", key, bounds.MaxShortName))
 	case *AddVhost:
 		return checkObject(KindVhost, c.Name)
 	case *PutVhost:

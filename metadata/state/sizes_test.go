@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"warren/metadata/policy"
 )
 
 // The figures are those of docs/reference/limits.md.
@@ -25,6 +27,9 @@ func TestSizesAtTheirLimits(t *testing.T) {
 		"hash of a new user": {64 << 10, func(s string) Command { return &PutUser{User: User{PasswordHash: []byte(s)}} }},
 		"changed hash":       {64 << 10, func(s string) Command { return &SetUserPassword{PasswordHash: []byte(s)} }},
 		"policy pattern":     {32 << 10, func(s string) Command { return &SetPolicy{Policy: Policy{Pattern: s}} }},
+		"dead letter key": {255, func(s string) Command {
+			return &SetPolicy{Policy: Policy{Definition: policy.Definition{{Key: "dead-letter-routing-key", Value: `"` + s + `"`}}}}
+		}},
 		"permission":         {32 << 10, func(s string) Command { return &SetPermission{Permission: Permission{Read: s}} }},
 		"topic permission":   {32 << 10, func(s string) Command { return &SetTopicPermission{Permission: TopicPermission{Write: s}} }},
 		"routing key":        {255, func(s string) Command { return &Bind{Binding: Binding{RoutingKey: s}} }},

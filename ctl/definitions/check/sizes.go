@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
+	"warren/dataplane/broker/declare"
 	"warren/dataplane/message/field"
 	"warren/metadata/base/bounds"
 	"warren/metadata/state"
@@ -27,19 +28,19 @@ func sizeError(err error) error {
 // the metadata.
 func checkSizes(cmd state.Command) error {
 	var name string
-	var arguments []byte
+	var ofArguments error
 	switch c := cmd.(type) {
 	case *state.DeclareQueue:
-		name, arguments = c.Name, c.Arguments
+		name, ofArguments = c.Name, declare.CheckLimits(c.Arguments)
 		if state.IsHoldingQueue(name) {
 			name = "" // a holding queue's name is longer than its exchange's, and no client declares it
 		}
 	case *state.DeclareExchange:
-		name, arguments = c.Name, c.Arguments
+		name, ofArguments = c.Name, field.CheckArguments(c.Arguments)
 	case *state.Bind:
-		arguments = c.Binding.Arguments
+		ofArguments = field.CheckArguments(c.Binding.Arguments)
 	}
-	for _, err := range []error{bounds.CheckLength("the name", name, bounds.MaxShortName), field.CheckArguments(arguments), state.CheckSizes(cmd)} {
+	for _, err := range []error{bounds.CheckLength("the name", name, bounds.MaxShortName), ofArguments, state.CheckSizes(cmd)} {
 		if err != nil {
 			return sizeError(err)
 		}

@@ -60,6 +60,9 @@ func Alter(q *state.Queue, c Change, types TypeSettings) (to state.Declaration, 
 	if to.Arguments, err = field.AppendTable(nil, d.Arguments); err != nil {
 		return to, nil, err
 	}
+	if err := CheckLimits(to.Arguments); err != nil {
+		return to, nil, fmt.Errorf("its new arguments are too large: %w", err)
+	}
 	// The present declaration becomes a former one. Those that the new declaration admits anyway need not be kept.
 	former = slices.DeleteFunc(append(slices.Clone(q.FormerDeclarations), q.Declaration()), func(f state.Declaration) bool { return Fits(q.WithDeclaration(to), f) })
 	if len(former) > state.MaxFormerDeclarations {

@@ -1,11 +1,13 @@
 package declare
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"warren/dataplane/door"
+	"warren/metadata/base/bounds"
 	"warren/metadata/state"
 )
 
@@ -212,5 +214,29 @@ func TestMistypedKeysAreNamed(t *testing.T) {
 	}
 	if got := c.UnknownKeys(q); len(got) != 2 || !strings.Contains(got[0], "x-max-priorty") || !strings.Contains(got[1], "x-mesage-ttl") {
 		t.Errorf("the warnings are %q", got)
+	}
+}
+
+func TestAlterationKeepsToTheLimitsOfADeclaration(t *testing.T) {
+	full := door.Table{"x-dead-letter-exchange": ""}
+	for len(full) < bounds.MaxArgumentValues-1 {
+		full[fmt.Sprint("key", len(full))] = true
+	}
+	const key = "x-dead-letter-routing-key"
+	q := newAlterable(t, TypeSettings{}, durableWith(full)).queue()
+	for _, c := range []struct {
+		change  Change
+		refusal string
+	}{
+		{Change{Set: door.Table{"a": true}}, ""},
+		{Change{Set: door.Table{"a": true, "b": true}}, "1024 values"},
+		{Change{Set: door.Table{"a": true, "b": true}, Unset: []string{"key1"}}, ""},
+		{Change{Set: door.Table{key: strings.Repeat("k", 255)}}, ""},
+		{Change{Set: door.Table{key: strings.Repeat("k", 256)}}, "255 bytes"},
+	} {
+		_, _, err := Alter(q, c.change, TypeSettings{})
+		if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("%v ends with %v, want %q", c.change, err, c.refusal)
+		}
 	}
 }

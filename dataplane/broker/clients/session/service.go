@@ -134,7 +134,17 @@ func (s *Service) QueueCommand(vhost string, d door.QueueDeclare, owner state.Ow
 	if err != nil {
 		return nil, err
 	}
-	return declare.Queue(vhost, d, owner, at, rand.Uint64())
+	cmd, err := declare.Queue(vhost, d, owner, at, rand.Uint64())
+	if err != nil {
+		return nil, err
+	}
+	if _, exists := s.cfg.Routes.Queue(vhost, d.Name); exists {
+		return cmd, nil
+	}
+	if err := declare.CheckLimits(cmd.Arguments); err != nil {
+		return nil, door.Errorf(door.PreconditionFailed, "invalid arguments for queue '%s' in vhost '%s': %v", d.Name, vhost, err)
+	}
+	return cmd, nil
 }
 
 // resolve completes a declaration with the queue's type, which may come from a default, and returns the node's settings that apply

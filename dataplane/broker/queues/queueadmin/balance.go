@@ -138,12 +138,8 @@ func (m *Masters) runStep(ctx context.Context, s step) error {
 	return m.moveMirror(ctx, s.q, s.from, s.to)
 }
 
+// handling are the operations that count as a queue's traffic.
+var handling = []info.Operation{info.Published, info.Delivered, info.DeliveredNoAck, info.GetOK, info.GetNoAck}
+
 // handledMessages returns how many messages a queue's master has accepted and delivered, added together.
-func handledMessages(f info.Figures) (n uint64) {
-	for _, d := range []info.Operation{info.Published, info.Delivered, info.DeliveredNoAck, info.GetOK, info.GetNoAck} {
-		if int(d) < len(f.MessageStats.Counts) {
-			n += f.MessageStats.Counts[d]
-		}
-	}
-	return n
-}
+func handledMessages(f info.Figures) uint64 { return f.MessageStats.Count(handling...) }

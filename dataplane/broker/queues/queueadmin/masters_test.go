@@ -33,9 +33,10 @@ type cluster struct {
 	syncs []queuehost.SyncAnswer                // answers of the master's node, one after the other
 	holds map[string]int                        // messages by node; missing: it does not say
 
-	active    info.ConsumerID // of every queue
-	abandoned string          // why each master has given up its move
-	late      string          // the queue whose master does not answer in time
+	rates     map[string]float64 // publishes per second, by queue
+	active    info.ConsumerID    // of every queue
+	abandoned string             // why each master has given up its move
+	late      string             // the queue whose master does not answer in time
 }
 
 func (c *cluster) Voters() []string                         { return []string{brokertest.Self, "b", "c"} }
@@ -123,7 +124,7 @@ func (c *cluster) Figures(_ context.Context, node string, queues []uint64) (out 
 			continue
 		}
 		out = append(out, info.Figures{ID: id, Known: true, Messages: id, Active: c.active, MoveAbandoned: c.abandoned,
-			EndsWithMove: c.Queue(id).AutoDelete})
+			EndsWithMove: c.Queue(id).AutoDelete, MessageStats: info.Messages{Rates: []float64{info.Published: c.rates[c.Queue(id).Name]}}})
 	}
 	return out, nil
 }

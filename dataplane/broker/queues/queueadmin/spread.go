@@ -1,10 +1,10 @@
 package queueadmin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
-	"sort"
 	"sync"
 	"time"
 
@@ -27,9 +27,10 @@ const recountInterval = time.Second
 var ErrRebalancing = errors.New("a rebalancing is in progress on this node")
 
 // Rebalance spreads the masters of the mirrored queues that match over the nodes that may have masters. It first spreads the queues' copies
-// over the zones. It then moves masters away from each node that has more than the average, smallest queues first, to the synchronised
-// mirror that mastership.MasterCounts chooses. Any remaining excess goes to nodes without a copy, which get a copy first (ha-mode exactly), so
-// that newly added nodes get their share. Queues that are deleted or change meanwhile are skipped.
+// over the zones. It then moves masters away from each node that has more than the average: first busy ones, as far as that evens out the
+// traffic (traffic.go), and then the least busy and smallest ones. In both rounds a master goes to a synchronised mirror if it can. Any
+// remaining excess goes to nodes without a copy, which get a copy first (ha-mode exactly), so that newly added nodes get their share.
+// Queues that are deleted or change meanwhile are skipped.
 //
 // It returns each node's final number of masters, by name, or nil if no queue matches. stayed has a sentence for each node that keeps
 // masters which should have moved.
@@ -46,19 +47,41 @@ func (m *Masters) Rebalance(
 	if len(queues) == 0 {
 		return nil, nil, nil
 	}
-	var size sync.Map
+	var mu sync.Mutex
+	sizes, rates := map[uint64]uint64{}, map[uint64]float64{}
 	if _, err := m.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
-		size.Store(q.ID, f.Messages)
+		mu.Lock()
+		defer mu.Unlock()
+		sizes[q.ID] = f.Messages
+		if rate := f.MessageStats.Rate(handling...); rate >= idleRate {
+			rates[q.ID] = rate
+		}
 		return nil
 	}); err != nil {
 		return nil, nil, err
 	}
-	messages := func(q *state.Queue) uint64 { m, _ := size.Load(q.ID); k, _ := m.(uint64); return k }
-	sort.SliceStable(queues, func(i, j int) bool { return messages(queues[i]) < messages(queues[j]) })
+	// Among queues with the same rate, the smaller ones come first, since they are copied sooner.
+	slices.SortStableFunc(queues, func(a, b *state.Queue) int { return cmp.Compare(sizes[a.ID], sizes[b.ID]) })
+	idleFirst := slices.SortedStableFunc(slices.Values(queues), func(a, b *state.Queue) int { return cmp.Compare(rates[a.ID], rates[b.ID]) })
+	busyFirst := slices.SortedStableFunc(slices.Values(queues), func(a, b *state.Queue) int { return cmp.Compare(rates[b.ID], rates[a.ID]) })
+	count := func() spread {
+		s := m.spread(match)
+		s.traffic = trafficOf(s, rates)
+		return s
+	}
 	repair := func(ctx context.Context, _ spread, q *state.Queue) error { return m.repairZones(ctx, q) }
-	for _, step := range []func(context.Context, spread, *state.Queue) error{repair, m.moveMasterToMirror, m.moveMasterToNewNode} {
-		s, counted := m.spread(match), time.Now()
-		for _, q := range queues {
+	for _, round := range []struct {
+		queues []*state.Queue
+		step   func(context.Context, spread, *state.Queue) error
+	}{
+		{queues, repair},
+		{busyFirst, m.moveBusyMasterToMirror},
+		{busyFirst, m.moveBusyMasterToNewNode},
+		{idleFirst, m.moveMasterToMirror},
+		{idleFirst, m.moveMasterToNewNode},
+	} {
+		s, counted := count(), time.Now()
+		for _, q := range round.queues {
 			if ctx.Err() != nil {
 				return nil, nil, ctx.Err()
 			}
@@ -67,11 +90,12 @@ func (m *Masters) Rebalance(
 				continue
 			}
 			if time.Since(counted) > recountInterval { // Counting all queues again for each queue would take hours in a large cluster.
-				s, counted = m.spread(match), time.Now()
+				s, counted = count(), time.Now()
 			}
-			err := step(ctx, s, now)
+			err := round.step(ctx, s, now)
 			if after, known := m.record(q.ID); known {
 				s.masters.Move(now.Master, after.Master)
+				s.traffic.move(q.ID, now.Master, after.Master)
 			}
 			if err != nil {
 				failed[q.ID] = err
@@ -91,17 +115,21 @@ func (m *Masters) moveMasterToMirror(ctx context.Context, s spread, q *state.Que
 	return nil
 }
 
-// moveMasterToNewNode moves the master of q to a node that has fewer masters than the average and no copy of q. That node first replaces one of the
-// mirrors, which stays until the new copy is complete.
+// moveMasterToNewNode moves the master of q to a node that has fewer masters than the average and no copy of q.
 func (m *Masters) moveMasterToNewNode(ctx context.Context, s spread, q *state.Queue) error {
-	from, to := s.newMasterNode(q)
+	return m.copyAndTransfer(ctx, s, q, s.place(q, s.newNodes(q)...))
+}
+
+// copyAndTransfer moves the master of q to one of spread.newNodes, or does nothing if to is "". That node first replaces one of the
+// mirrors, which stays until the new copy is complete.
+func (m *Masters) copyAndTransfer(ctx context.Context, s spread, q *state.Queue, to string) error {
 	if to == "" {
 		return nil
 	}
 	if err := m.checkSurvivesMove(ctx, q); err != nil {
 		return err
 	}
-	err := m.moveMirror(ctx, q, from, to)
+	err := m.moveMirror(ctx, q, s.mirrorReplacedBy(q, to), to)
 	q, known := m.record(q.ID)
 	if err != nil || !known {
 		return err
@@ -126,6 +154,7 @@ type spread struct {
 	nodes   []string
 	masters mastership.MasterCounts
 	zones   []placement.Node
+	traffic traffic // set only during a rebalancing
 }
 
 // spreadOf counts the masters of the running mirrored queues that match, on the nodes that may have masters.
@@ -166,31 +195,34 @@ func (s spread) place(q *state.Queue, candidates ...string) string {
 	return to
 }
 
-// newMasterNode returns the node without a copy of q to which its master should go (to), and the mirror that this node replaces (from). Both are
-// empty if the master should stay. A temporary member cannot be replaced.
-func (s spread) newMasterNode(q *state.Queue) (from, to string) {
+// newNodes returns the nodes without a copy of q that could replace one of its mirrors.
+func (s spread) newNodes(q *state.Queue) []string {
 	if mode, _, _ := q.Effective.Placement(); mode != placement.ModeExactly {
-		return "", ""
+		return nil
 	}
-	givesPlace := func(node string) (mirror string) {
-		for _, m := range q.Members {
-			if m.State == state.MemberUp && m.Node != q.Master && !m.Temporary && q.KeepsZones(m.Node, node, s.zones) {
-				mirror = m.Node
-			}
-		}
-		return mirror
-	}
-	candidates := slices.DeleteFunc(slices.Clone(s.nodes), func(node string) bool {
+	return slices.DeleteFunc(slices.Clone(s.nodes), func(node string) bool {
 		_, member := q.Member(node)
-		return member || givesPlace(node) == ""
+		return member || s.mirrorReplacedBy(q, node) == ""
 	})
-	if to = s.place(q, candidates...); to == "" {
-		return "", ""
+}
+
+// mirrorReplacedBy returns the node of the mirror of q that would give its place to another node, or "". A temporary member cannot be
+// replaced.
+func (s spread) mirrorReplacedBy(q *state.Queue, node string) (mirror string) {
+	for _, m := range q.Members {
+		if m.State == state.MemberUp && m.Node != q.Master && !m.Temporary && q.KeepsZones(m.Node, node, s.zones) {
+			mirror = m.Node
+		}
 	}
-	return givesPlace(to), to
+	return mirror
 }
 
 // lessLoadedMirror returns the node of the synchronised mirror to which the master of q should move, or "".
 func (s spread) lessLoadedMirror(q *state.Queue) string {
-	return s.place(q, mastership.Candidates(q, func(string) bool { return true })...)
+	return s.place(q, synchronisedMirrors(q)...)
+}
+
+// synchronisedMirrors returns the nodes to which the master of q can move at once.
+func synchronisedMirrors(q *state.Queue) []string {
+	return mastership.Candidates(q, func(string) bool { return true })
 }

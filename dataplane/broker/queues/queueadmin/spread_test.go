@@ -124,6 +124,53 @@ func TestRebalanceToNewNodes(t *testing.T) {
 	})
 }
 
+// Two nodes have nine masters each, of which the three largest are busy. The third node has none.
+func TestRebalanceGivesANodeItsShareOfTheTraffic(t *testing.T) {
+	old := []string{brokertest.Self, "b"}
+	for name, tc := range map[string]struct {
+		policy     string
+		hasMirrors bool // the third node has the mirrors of all queues, as after its restart
+	}{
+		"a new node":       {`{"ha-mode":"exactly","ha-params":2}`, false},
+		"a restarted node": {`{"ha-mode":"all"}`, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			brokertest.Run(t, func(t *testing.T) {
+				m, c := newMasters(t)
+				c.SetPolicy("^m", tc.policy)
+				c.Must(&state.SetDraining{Node: "c", On: !tc.hasMirrors})
+				c.rates, c.fills = map[string]float64{}, true
+				var ids []uint64
+				for i := range 18 {
+					name, mirrors := fmt.Sprint("m", i), []string{old[1-i%2]}
+					if tc.hasMirrors {
+						mirrors = append(mirrors, "c")
+					}
+					if i >= 12 {
+						c.rates[name] = 100
+					}
+					ids = append(ids, c.Declare(name, old[i%2], mirrors...).ID)
+				}
+				c.Must(&state.SetDraining{Node: "c"})
+				counts, _, err := m.Rebalance(t.Context(), all)
+				if want := []NodeMasters{{"b", 6}, {"c", 6}, {brokertest.Self, 6}}; err != nil || !slices.Equal(counts, want) {
+					t.Errorf("masters %v, want %v, %v", counts, want, err)
+				}
+				load := map[string]float64{}
+				for _, id := range ids {
+					load[c.Queue(id).Master] += c.rates[c.Queue(id).Name]
+				}
+				if load["b"] != 200 || load["c"] != 200 {
+					t.Errorf("the nodes have the loads %v", load)
+				}
+				if moves := slices.DeleteFunc(c.calls, func(call string) bool { return !strings.HasPrefix(call, "move") }); len(moves) != 6 {
+					t.Errorf("%d moves: %q", len(moves), moves)
+				}
+			})
+		})
+	}
+}
+
 // A master goes to the node with the fewest that has a synchronised mirror, and takes masters.
 func TestLighter(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
@@ -290,7 +337,11 @@ func TestNewHome(t *testing.T) {
 			Effective: policy.Definition{{Key: "ha-mode", Value: `"exactly"`}, {Key: "ha-params", Value: "2"}},
 		}
 		tc.change(&s, q)
-		if from, to := s.newMasterNode(q); from+to != tc.want {
+		from, to := "", s.place(q, s.newNodes(q)...)
+		if to != "" {
+			from = s.mirrorReplacedBy(q, to)
+		}
+		if from+to != tc.want {
 			t.Errorf("%s: from %q to %q", name, from, to)
 		}
 	}

@@ -198,13 +198,13 @@ func rebalance(ctx context.Context, c *call, node Client) error {
 		return c.printJSON(mastersDocument(c.node, counts, columns[1]))
 	}
 	if len(counts) == 0 {
-		rows := format.NewRows(c.env.Stdout, format.FormatPretty, []string{"Output"}, true, true)
+		rows := c.borderedRows([]string{"Output"})
 		if err := rows.Row([]any{"[]"}); err != nil {
 			return err
 		}
 		return rows.Close()
 	}
-	rows := format.NewRows(c.env.Stdout, format.FormatPretty, columns, true, true)
+	rows := c.borderedRows(columns)
 	for _, n := range counts {
 		if err := rows.Row([]any{n.Node, n.Quorum, n.Masters - n.Quorum}); err != nil {
 			return err

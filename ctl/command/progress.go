@@ -13,6 +13,15 @@ import (
 
 // This file has the output that is meant only for terminals: colours and progress bars.
 
+// isPiped says whether w is a file or a pipe.
+func isPiped(w io.Writer) bool {
+	if filter, ok := w.(uncoloured); ok {
+		w = filter.w
+	}
+	_, isFile := w.(*os.File)
+	return isFile && !isTerminal(w)
+}
+
 // isTerminal says whether w is a terminal.
 func isTerminal(w io.Writer) bool {
 	f, isFile := w.(*os.File)

@@ -110,7 +110,7 @@ func (c *call) printBordered(rows [][]admin.Field) error {
 	}
 	out := c.rows(names, true) // true: all rows are known beforehand
 	if _, chosen := c.text["formatter"]; !chosen {
-		out = format.NewRows(c.env.Stdout, format.FormatPretty, names, true, true)
+		out = c.borderedRows(names)
 	}
 	for _, row := range rows {
 		values := make([]any, len(row))

@@ -135,8 +135,7 @@ func (t *tool) bold(heading string) string {
 
 // runTool runs one command line of a tool and returns the exit status.
 func runTool(ctx context.Context, t *tool, argv []string, env Env) int {
-	_, isFile := env.Stdout.(*os.File)
-	t.piped = isFile && !isTerminal(env.Stdout)
+	t.piped = isPiped(env.Stdout)
 	if env.Getenv("NO_COLOR") != "" {
 		env.Stdout, env.Stderr = uncoloured{env.Stdout}, uncoloured{env.Stderr}
 	}
@@ -405,7 +404,16 @@ func (c *call) printBanner() {
 // RabbitMQ's tools print an empty list differently.
 func (c *call) rows(columns []string, whole bool) *format.Rows {
 	headers, given := c.set["table-headers"]
-	return format.NewRows(c.env.Stdout, c.format, columns, (!given || headers) && !c.set["silent"], whole)
+	rows := format.NewRows(c.env.Stdout, c.format, columns, (!given || headers) && !c.set["silent"], whole)
+	rows.Plain = isPiped(c.env.Stdout)
+	return rows
+}
+
+// borderedRows begins a table with borders, whatever formatter was chosen.
+func (c *call) borderedRows(columns []string) *format.Rows {
+	rows := format.NewRows(c.env.Stdout, format.FormatPretty, columns, true, true)
+	rows.Plain = isPiped(c.env.Stdout)
+	return rows
 }
 
 // remark tells a person something that RabbitMQ's tool does not print. The text goes to standard error, so that scripts read the same

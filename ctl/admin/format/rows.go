@@ -38,6 +38,9 @@ func Bold(s string) string { return "\x1b[1m" + s + "\x1b[0m" }
 
 // Rows writes a list of rows. It is used by one goroutine, and ended by Close.
 type Rows struct {
+	// Plain draws pretty_table without the codes of a terminal, for a pipe or a file.
+	Plain bool
+
 	w       io.Writer
 	format  Format
 	columns []string
@@ -116,8 +119,12 @@ func (r *Rows) Close() error {
 	return nil
 }
 
+// unicodeLines translates the letters of DEC special graphics.
+var unicodeLines = strings.NewReplacer("q", "─", "x", "│", "l", "┌", "w", "┬", "k", "┐", "t", "├", "n", "┼", "u", "┤", "m", "└", "v", "┴", "j", "┘")
+
 // pretty draws the rows with a terminal's line characters (DEC special graphics), as RabbitMQ's tools do. Between the escape sequences, q
-// and x are the horizontal and the vertical line, and the other letters are corners and junctions.
+// and x are the horizontal and the vertical line, and the other letters are corners and junctions. Plain
+// draws the same lines with the characters of Unicode.
 func (r *Rows) pretty() string {
 	widths := make([]int, len(r.columns))
 	for _, row := range append([][]string{r.columns}, r.kept...) {
@@ -125,19 +132,25 @@ func (r *Rows) pretty() string {
 			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
 		}
 	}
+	draw := func(letters string) string {
+		if r.Plain {
+			return unicodeLines.Replace(letters)
+		}
+		return "\x1b(0" + letters + "\x1b(B"
+	}
 	rule := func(left, middle, right string) string {
 		parts := make([]string, len(widths))
 		for i, w := range widths {
 			parts[i] = strings.Repeat("q", w+2)
 		}
-		return "\x1b(0" + left + strings.Join(parts, middle) + right + "\x1b(B\n"
+		return draw(left+strings.Join(parts, middle)+right) + "\n"
 	}
-	const bar = "\x1b(0x\x1b(B"
+	bar := draw("x")
 	line := func(cells []string, title bool) string {
 		var b strings.Builder
 		for i, cell := range cells {
 			padding := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell))
-			if title {
+			if title && !r.Plain {
 				cell = Bold(cell)
 			}
 			b.WriteString(bar + " " + cell + padding + " ")

@@ -84,6 +84,7 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 			a.sendReturn(unsentReturn{ch.held(id, &d), v}, d.epoch == a.epoch) // a return is a requeue
 			continue
 		}
+		ch.lastFinished = max(ch.lastFinished, id)
 		var batch uint64
 		if a.state == open {
 			batch = a.sendAck(d.MessageRef, v, d.epoch == a.epoch)

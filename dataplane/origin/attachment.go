@@ -119,7 +119,8 @@ type channel struct {
 	waits          bool   // the channel is blocked, and is to be told Unblocked
 	noteDeliveryID uint64 // the delivery that note is about; see Annotate
 	note           []byte
-	noPenalty      bool // see RequeueWithoutPenalty
+	noPenalty      bool   // see RequeueWithoutPenalty
+	lastFinished   uint64 // the highest ID of a delivery that was acknowledged, or rejected for good
 }
 
 // consumer is one consumer of a local channel.
@@ -251,7 +252,7 @@ func (a *Attachment) CloseChannel(key Channel) {
 			a.grant(c, protocol.Credit{})
 		}
 	}
-	a.settle(ch, ids, verdict{outcome: protocol.Requeued, cause: protocol.Failed})
+	a.requeueAtClose(ch, ids)
 	for _, c := range cs {
 		a.dropConsumer(c)
 	}

@@ -111,6 +111,27 @@ func (a *Attachment) Return(key Channel, ids []uint64, how Return) {
 // Requeue is Return for a basic.nack.
 func (a *Attachment) Requeue(key Channel, ids []uint64) { a.Return(key, ids, Return{ByClient: true}) }
 
+// requeueAtClose gives back the deliveries of a channel that ends, in the ascending order of ids. They count as failed attempts, since any
+// of them may have crashed the client.
+//
+// A worker that stops in order cancels its consumer first, and is not to blame for what it has prefetched. But some libraries also cancel
+// when a message has raised an exception. So the oldest delivery of the cancelled consumers still counts as failed, unless the client has
+// gone on to finish a later one.
+func (a *Attachment) requeueAtClose(ch *channel, ids []uint64) {
+	oldest := true
+	for i, id := range ids {
+		cause := protocol.Failed
+		consumer := ch.outstanding[id].consumer // 0 for a get
+		if consumer != 0 && a.consumers[consumer] == nil {
+			if !oldest || ch.lastFinished > id {
+				cause = protocol.NoPenalty
+			}
+			oldest = false
+		}
+		a.settle(ch, ids[i:i+1], verdict{outcome: protocol.Requeued, cause: cause})
+	}
+}
+
 // RequeueWithoutPenalty makes protocol.NoPenalty the cause of all further returns of the channel.
 func (a *Attachment) RequeueWithoutPenalty(key Channel) {
 	if ch := a.channels[key]; ch != nil {

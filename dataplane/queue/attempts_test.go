@@ -40,6 +40,35 @@ func TestDeliveryLimit(t *testing.T) {
 	}
 }
 
+// A worker holds the messages m and n, and its channel is closed. With the limit 0, a return that counts drops the message.
+func TestOrderlyStopOfAWorkerSparesWhatItHasPrefetched(t *testing.T) {
+	for name, c := range map[string]struct {
+		cancels, finishesLater bool
+		left                   string
+	}{
+		"a crash":                        {false, true, ""},
+		"an exception that cancels":      {true, false, "n"},
+		"a stop that leaves tasks ahead": {true, true, "m n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, queue.Options{Attempts: inBody{}})
+			r.set(queue.Settings{DeliveryLimit: limit(0), CountDeliveries: true})
+			r.consume("c", 1, origin.Consume{Tag: "worker"})
+			r.pub("b", 1, "m", "n")
+			if c.finishesLater {
+				r.pub("b", 1, "o")
+				r.ack("c", 1, "o-0")
+			}
+			if c.cancels {
+				r.called(r.atts["c"].Cancel(ch(1), "worker"))
+			}
+			r.atts["c"].CloseChannel(ch(1))
+			r.stable()
+			r.wantHeld(c.left)
+		})
+	}
+}
+
 // A channel that closes gives its messages back once and in order, also if the master delivers after each thing that it hears of that.
 func TestClosingCountsOnce(t *testing.T) {
 	r := newRig(t, queue.Options{Attempts: inBody{}, SingleActive: true})

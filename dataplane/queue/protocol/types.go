@@ -188,7 +188,8 @@ const (
 	Returned Cause = iota
 	// Failed stands for basic.reject, AMQP 1.0's modified with delivery-failed, or the end of the channel.
 	Failed
-	// NoPenalty means that no consumer is to blame: its node has disconnected it, or an operator has only looked at the messages.
+	// NoPenalty means that no consumer is to blame: its node has disconnected it, it has stopped in order, or an operator has only
+	// looked at the messages.
 	NoPenalty
 )
 

@@ -25,10 +25,14 @@ type New struct {
 
 // Write makes content the content of a file. It follows symbolic links, and also writes to devices and pipes.
 func Write(path string, content []byte, ifNew New) error {
-	if err := write(path, content, ifNew); err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
+	err := write(path, content, ifNew)
+	if err == nil {
+		return nil
 	}
-	return nil
+	if failure, ok := errors.AsType[*fs.PathError](err); ok { // it would repeat the path, or name a temporary file
+		err = failure.Err
+	}
+	return fmt.Errorf("write %s: %w", path, err)
 }
 
 func write(path string, content []byte, ifNew New) (err error) {
@@ -37,7 +41,7 @@ func write(path string, content []byte, ifNew New) (err error) {
 	// stranger has put into a shared directory such as /tmp.
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, ifNew.Mode)
 	if err != nil {
-		return errors.Unwrap(err) // the caller names the path
+		return err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	about, err := file.Stat()

@@ -41,7 +41,7 @@ func TestLogCategoriesOfANode(t *testing.T) {
 	}
 	for category, want := range map[string]string{
 		"connection": "connection opened", "channel": "no queue 'absent'", "mirroring": "this node's copy is master",
-		"queue": "queue setting has no effect", "federation": `component="federated queue"`, "ra": "leader",
+		"queue": "queue setting has no effect", "federation": `component="federated queue"`, "ra": "forming a cluster",
 	} {
 		cluster.Eventually(t, harness.Hang, "the file of "+category+" has "+want, func() bool {
 			return strings.Contains(read(category), want)

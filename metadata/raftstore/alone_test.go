@@ -45,3 +45,19 @@ func TestVoterWithPeersWaitsForThem(t *testing.T) {
 		t.Errorf("the node is %v", s.raft.State())
 	}
 }
+
+func TestOnlyVoterWaitsIfAConfiguredPeerIsNoMember(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	c.start("a").propose("a", vhost(1))
+	c.kill("a")
+	c.tune = func(cfg *Config) {
+		withoutTimeouts(cfg)
+		cfg.Peers = []Peer{cfg.Peers[0], {Name: "b", Addr: "b:25672"}}
+	}
+	s := c.start("a").at("a")
+	s.Release()
+	if s.electedAlone.Load() {
+		t.Error("a node whose disk may be from before its cluster grew has started an election")
+	}
+}

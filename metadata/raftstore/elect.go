@@ -93,10 +93,15 @@ func (s *Store) forceElectionAfter(dead string, pause time.Duration) {
 }
 
 // leadIfOnlyVoter starts an election at once if this node is the only voter. Raft would first wait for the heartbeats of a leader, although
-// no other node can lead. A node that is held (Config.Hold) may have outdated metadata, and starts no election early.
+// no other node can lead. A node that is held (Config.Hold) may have outdated metadata, and starts no election early. Neither does
+// a node that is configured with a peer which its metadata lack: its disk may be from before the cluster grew, and then a leader will call.
 func (s *Store) leadIfOnlyVoter() {
 	alone := slices.Equal(s.Voters(), []string{s.cfg.Self})
 	if !alone || s.trans.gate.isHeld() || s.raft.State() != raft.Follower {
+		return
+	}
+	members := s.MemberNames()
+	if slices.ContainsFunc(s.cfg.Peers, func(p Peer) bool { return !slices.Contains(members, p.Name) }) {
 		return
 	}
 	// A second request would depose this node if it arrived after the election.

@@ -252,3 +252,18 @@ func TestToolsFindANodeAfterALogout(t *testing.T) {
 	a.run(variables + "rabbitmqctl shutdown")
 	a.run("grep -q 'node has stopped' " + a.home + "/rabbit@localhost/log/rabbit@localhost.log")
 }
+
+// The next start would bring the node's own cookie back, and so cut the node off from the cluster that it has joined.
+func TestJoinLeavesACookieThatAFileOfVariablesGives(t *testing.T) {
+	t.Parallel()
+	a, offset := newDeveloper(t), porttest.Offset(t)
+	first := a.byVariables("first", 5672+offset)
+	second := a.byVariables("second", 5673+offset) + "export RABBITMQ_CONF_ENV_FILE=" + a.write("env.conf", "ERLANG_COOKIE=another-secret\n") + "; "
+	for _, variables := range []string{first, second} {
+		a.launch(variables + "exec rabbitmq-server").firstLine()
+	}
+	a.run(second + "rabbitmqctl stop_app")
+	if out, err := a.command(second + "rabbitmqctl join_cluster first@localhost").CombinedOutput(); err == nil || !strings.Contains(string(out), "cookie") {
+		t.Errorf("the join was not refused for its cookie: %v\n%s", err, out)
+	}
+}

@@ -89,6 +89,7 @@ func loadOrCreateCookie(s *launch.Config, env Env) error {
 	}
 	_, err = os.Stat(s.CookieFile)
 	s.CookieKnown = err == nil || given != "" // false if this start generates the cookie
+	s.CookieFromVariable = env.Getenv(cookieVariable) != ""
 	if given != "" {
 		s.Cookie, err = locate.SetCookie(s.CookieFile, []byte(given))
 	} else {

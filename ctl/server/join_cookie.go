@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"os"
 	"path/filepath"
 
 	"warren/ctl/admin/locate"
@@ -14,7 +13,7 @@ import (
 // fixtures and recipes for a cluster on one machine copy none. The user could read both files anyway. restore brings the former cookie back.
 func (p *stoppedNodeAdmin) takeNeighboursCookie(node string) (restore func() error, err error) {
 	restore = func() error { return nil }
-	cookieIsGiven := os.Getenv("RABBITMQ_ERLANG_COOKIE") != "" || p.cfg.CookieFile != filepath.Join(p.cfg.DataDir, locate.CookieName)
+	cookieIsGiven := p.cfg.CookieFromVariable || p.cfg.CookieFile != filepath.Join(p.cfg.DataDir, locate.CookieName)
 	if !machine.IsReal(p.cfg.Machine) || cookieIsGiven {
 		return restore, nil
 	}

@@ -31,6 +31,8 @@ type Config struct {
 	CookieFile  string // absolute
 	// CookieKnown means that the cookie existed before, and was not generated for this start.
 	CookieKnown bool
+	// CookieFromVariable means that RABBITMQ_ERLANG_COOKIE gives the cookie, so every start writes that one to CookieFile.
+	CookieFromVariable bool
 	// Cookies returns the secrets that the node currently accepts, its own cookie first. If it is nil, only Cookie counts.
 	Cookies  func() [][]byte
 	Log      *slog.Logger

@@ -12,6 +12,7 @@ import (
 	"warren/ctl/admin/locate"
 	"warren/ctl/command/internal/volume"
 	"warren/ctl/server/launch"
+	"warren/dataplane/broker/host/datadir"
 )
 
 // This file decides a node's name and data directory, and guards against a start without its data. Warren's container image needs the most
@@ -76,6 +77,9 @@ func checkDataDir(s *launch.Config, flag string, env Env) error {
 	if err := volume.NewGuard(dir, env.Getenv).Check(); err != nil {
 		return err // not a configuration error, so that a service manager retries until the volume is mounted
 	}
+	if err := refuseServicesName(*s, serviceDataDir, flag, env); err != nil {
+		return err
+	}
 	if !inImage || flag != "" {
 		if volume.IsRabbitMQ(dir) {
 			s.DataNotes = []string{volume.RabbitMQNote(dir)}
@@ -95,6 +99,27 @@ func checkDataDir(s *launch.Config, flag string, env Env) error {
 		return configError(err)
 	}
 	return nil
+}
+
+// serviceDataDir is the data directory that packaging/warren.service names.
+const serviceDataDir = volume.SystemDir + "/data"
+
+// refuseServicesName keeps rabbitmq-server from starting an empty node in place of the packaged service's, whose data are in serviceDir.
+// In RabbitMQ the command and the service start the same node, so the user would not expect a second set of queues. flag is --data.
+func refuseServicesName(s launch.Config, serviceDir, flag string, env Env) error {
+	getenv := env.Getenv
+	if env.processGetenv != nil { // the service ignores a base in the host's files too
+		getenv = env.processGetenv
+	}
+	dirIsNamed := flag != "" || getenv("RABBITMQ_MNESIA_BASE") != ""
+	if !env.asRabbitMQServer || dirIsNamed {
+		return nil
+	}
+	if id, err := datadir.ReadIdentity(serviceDir); err != nil || id.Node != s.Node {
+		return nil
+	}
+	return configError(fmt.Errorf("node %s belongs to the service, which keeps its data in %s; start it with 'systemctl start warren', "+
+		"or give another node its own RABBITMQ_NODENAME", s.Node, serviceDir))
 }
 
 // recordVolumes notes which volumes hold the node's data, so that checkDataDir refuses a later start without them.

@@ -53,8 +53,8 @@ func TestOtherGoroutinesAndOtherLocksAreNoNesting(t *testing.T) {
 			holding.Wait()
 			first.RUnlock()
 			first.RLock()
-			first.RUnlock()
 			second.RUnlock()
+			first.RUnlock()
 		})
 	}
 	readers.Wait()

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+	"golang.org/x/sys/unix"
 
 	"warren/ctl/command/internal/volume"
 	"warren/ctl/server/launch"
@@ -191,6 +192,9 @@ const parentCheck = 100 * time.Millisecond
 func untilParentEnds(ctx context.Context) (context.Context, context.CancelFunc) {
 	parent := os.Getppid()
 	ctx, cancel := context.WithCancel(ctx)
+	if isAdoptedBy(parent) {
+		cancel()
+	}
 	go func() {
 		defer cancel()
 		for ctx.Err() == nil && os.Getppid() == parent {
@@ -198,4 +202,13 @@ func untilParentEnds(ctx context.Context) (context.Context, context.CancelFunc) 
 		}
 	}()
 	return ctx, cancel
+}
+
+// isAdoptedBy reports whether parent only took this process over, because the process that started it has ended already. The id of
+// parent cannot tell, since a container's process 1 may be the test itself. But a process is in the session of the one that started it,
+// unless it leads a session of its own.
+func isAdoptedBy(parent int) bool {
+	own, ownErr := unix.Getsid(0)
+	parents, parentErr := unix.Getsid(parent)
+	return ownErr == nil && parentErr == nil && own != os.Getpid() && own != parents
 }

@@ -66,6 +66,9 @@ attempted to contact: [%[1]s]
 // Dialer finds nodes through a registry and connects with the cookie handshake.
 type Dialer struct {
 	Registry locate.Registry
+	// LoggedOut is the registry from before the present login. A node needs a moment to register again after a login, which a command such
+	// as "ssh HOST rabbitmqctl" does not leave it.
+	LoggedOut locate.Registry
 	// DataDir, if not nil, returns the data directory that a node has unless --data names another.
 	DataDir func(node string) (string, error)
 	// Cookie, if not empty, is used for nodes without a known cookie file, as when the tool runs in another container.

@@ -203,3 +203,14 @@ func TestDialFindsANodeByItsDataDirectory(t *testing.T) {
 		}
 	}
 }
+
+func TestDialFindsANodeRightAfterALogin(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	listen(t, recordedState("queues"), locate.LoggedOutRegistry())
+	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
+	c, err := SystemEnv().Dial(t.Context(), Target{Node: "rmq1@localhost"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Close()
+}

@@ -32,11 +32,17 @@ const (
 	askLimit      = time.Second
 )
 
-// running returns the entry of a node that this user runs on this machine, from the registry or else from the node's data directory. The
+// running returns the entry of a node that this user runs on this machine, from a registry or else from the node's data directory. The
 // errors are those of Registry.Find. The entry of a process that has ended does not count, because anybody may listen at its address now.
 func (d Dialer) running(node string) (locate.Entry, error) {
 	entry, notFound := d.Registry.Find(node)
-	if notFound == nil || d.DataDir == nil {
+	if notFound == nil {
+		return entry, nil
+	}
+	if earlier, err := d.LoggedOut.Find(node); err == nil {
+		return earlier, nil
+	}
+	if d.DataDir == nil {
 		return entry, notFound
 	}
 	dir, err := d.DataDir(node)

@@ -28,7 +28,7 @@ func SystemEnv() Env {
 	// too. Variables that are still unset come from Bitnami's names, in Warren's container image, and last from rabbitmq-env.conf.
 	image := withBitnami(Env{Getenv: withEnvFile(os.Getenv, serviceEnvFile("/etc"))})
 	getenv := withEnvFile(image.Getenv, rabbitEnvFile(image.Getenv, "/etc"))
-	d := Dialer{Registry: locate.UserRegistry(os.Getenv), Cookie: os.Getenv(cookieVariable)}
+	d := Dialer{Registry: locate.UserRegistry(os.Getenv), LoggedOut: locate.LoggedOutRegistry(), Cookie: os.Getenv(cookieVariable)}
 	d.LastCookie = func(node string) ([]byte, string) {
 		return volumeCookie(node, Env{Getenv: getenv, bitnami: image.bitnami})
 	}

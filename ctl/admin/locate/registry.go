@@ -77,9 +77,14 @@ func UserRegistry(getenv func(string) string) Registry {
 	case isDir(filepath.Join("/run/user", uid)):
 		r.dir = filepath.Join("/run/user", uid, "warren")
 	default:
-		r.dir = filepath.Join(os.TempDir(), "warren-"+uid)
+		r.dir = LoggedOutRegistry().dir
 	}
 	return r
+}
+
+// LoggedOutRegistry returns the registry that the calling user's nodes use while the user has no runtime directory.
+func LoggedOutRegistry() Registry {
+	return NewRegistry(filepath.Join(os.TempDir(), "warren-"+strconv.Itoa(os.Getuid())))
 }
 
 // NewRegistry is a registry of the calling user in a directory of the caller's choice.

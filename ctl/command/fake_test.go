@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/ctl/admin/locate"
 	"warren/dataplane/base/info"
 )
 
@@ -266,6 +267,7 @@ type session struct {
 	// graceDials is how many dials fail with dialErr before the node can be reached; 0: all.
 	graceDials int
 	target     Target // of the last dial
+	localNodes []locate.Entry
 }
 
 // result is what one command line printed.
@@ -283,6 +285,9 @@ func (s *session) run(argv ...string) result {
 		Hostname: func() (string, error) { return "HOST", nil },
 		Dial:     s.dial,
 		Etc:      s.etc,
+	}
+	if s.localNodes != nil {
+		env.LocalNodes = func() []locate.Entry { return s.localNodes }
 	}
 	if s.graceDials > 0 {
 		env.StartupGrace = time.Minute

@@ -1,12 +1,14 @@
 package command
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"warren/ctl/admin/locate"
 	"warren/ctl/command/internal/outfile"
 )
 
@@ -38,8 +40,11 @@ func (c *call) explicitPlugins() ([]string, error) {
 }
 
 // savePlugins writes the list of explicitly enabled plugins. In RabbitMQ's file, it keeps the entries for plugins that are not built into
-// Warren.
+// Warren. It fails for a temporary node, because the list belongs to the host's own node.
 func (c *call) savePlugins(names []string) error {
+	if c.isTemporaryNode() {
+		return errors.New("a temporary node takes its plugins from RABBITMQ_ENABLED_PLUGINS, and keeps no list")
+	}
 	file, ofRabbitMQ := c.pluginsFile()
 	forNode := outfile.New{Mode: 0o644, OwnerFrom: []string{filepath.Dir(file)}} // a node does not start with a list that it cannot read
 	if !ofRabbitMQ {
@@ -51,4 +56,10 @@ func (c *call) savePlugins(names []string) error {
 	}
 	names = slices.Concat(names, missingPlugins(before))
 	return outfile.Write(file, []byte("["+strings.Join(names, ",")+"].\n"), forNode)
+}
+
+// isTemporaryNode reports whether the command is for a temporary node on this machine.
+func (c *call) isTemporaryNode() bool {
+	return c.env.LocalNodes != nil &&
+		slices.ContainsFunc(c.env.LocalNodes(), func(e locate.Entry) bool { return e.Node == c.node && e.Temporary })
 }

@@ -29,6 +29,7 @@ func register(s *launch.Config, env Env) (unregister func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
+	entry.Temporary = env.temporary != nil
 	log := s.Log.With("node", s.Node)
 	s.Opened = func() {
 		if err := locate.StoreEntry(entry); err != nil {

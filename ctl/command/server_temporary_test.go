@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"warren/ctl/admin/locate"
 	"warren/ctl/server/launch"
 	"warren/dataplane/base/info"
 )
@@ -75,5 +77,24 @@ func TestTemporaryServerIgnoresTheHost(t *testing.T) {
 		if status != exitOK || out.String() != want || !strings.Contains(log.String(), "variable=RABBITMQ_CONFIG_FILE") {
 			t.Errorf("status %d, output %q, log:\n%s", status, out.String(), log.String())
 		}
+	}
+}
+
+func TestPluginsOfATemporaryNodeLeaveTheHostsListAlone(t *testing.T) {
+	s := newSession(t)
+	s.etc = etcWith(t, map[string]string{"warren/enabled_plugins": info.PluginSTOMP}, nil).Etc
+	runtime := t.TempDir()
+	server := func(context.Context, launch.Config) error {
+		s.localNodes = locate.NewRegistry(filepath.Join(runtime, "warren")).List()
+		return nil
+	}
+	terminal(t, map[string]string{"TMPDIR": t.TempDir(), "XDG_RUNTIME_DIR": runtime}, server, "server", "--temporary", "--node", s.nodeName)
+
+	r := s.run("rabbitmq-plugins", "set", info.PluginMQTT)
+	if r.status != exitOK || !slices.Contains(s.node.status.Plugins, info.PluginMQTT) {
+		t.Errorf("got %+v, and the node has %v", r, s.node.status.Plugins)
+	}
+	if list, err := os.ReadFile(filepath.Join(s.etc, "warren", "enabled_plugins")); string(list) != info.PluginSTOMP {
+		t.Errorf("the host's list is now %q, %v", list, err)
 	}
 }

@@ -39,6 +39,8 @@ type Entry struct {
 	TLS        *TLS    `json:"tls,omitempty"` // nil: the node's inter-node listener is without TLS
 	// ServerName is the host that the node's certificate names, if that is not the host of Address.
 	ServerName string `json:"server_name,omitempty"`
+	// Temporary marks a node of "warren server --temporary", to which the host's configuration files do not belong.
+	Temporary bool `json:"temporary,omitempty"`
 }
 
 // TLS names the PEM files, by absolute paths, that a tool needs for the node's inter-node listener.

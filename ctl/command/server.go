@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -179,7 +180,9 @@ func announcer(s launch.Config, env Env) func(launch.Ready) {
 			completed := fmt.Sprintf("Starting broker... completed with %d plugins.", len(s.Config.Plugins))
 			switch {
 			case env.temporary != nil:
-				print(env.Stdout, env.temporary.firstLine(s, ready))
+				if _, err := io.WriteString(env.Stdout, env.temporary.firstLine(s, ready)); err != nil {
+					s.Log.Warn("could not print the node's addresses", "node", s.Node, "error", err)
+				}
 			case env.asRabbitMQServer:
 				print(env.Stdout, completed+"\n")
 			default:

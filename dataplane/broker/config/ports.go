@@ -85,6 +85,10 @@ func (c *Config) WithFreePorts(choose func(host string) (uint16, error)) (*Confi
 	chosen := *c
 	var faults error
 	assign := func(at *Listener) {
+		opens := at.AnyPort || at.Port != 0
+		if c.Private && opens { // a setting with a port alone must not open a private node to the network
+			at.Host = cmp.Or(at.Host, loopback)
+		}
 		if !at.AnyPort {
 			return
 		}

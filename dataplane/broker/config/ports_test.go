@@ -69,6 +69,22 @@ func TestPrivateNodeTakesFreePortsOnLoopback(t *testing.T) {
 	}
 }
 
+func TestPrivateNodeLeavesLoopbackOnlyForANamedHost(t *testing.T) {
+	text := "listeners.tcp.1 = 0\nlisteners.tcp.2 = 5673\nlisteners.tcp.3 = 0.0.0.0:5674\nmqtt.listeners.tcp.default = 1884\nwarren.internode.listen = 7"
+	c, _, err := Read(Sources{Private: true, Files: []File{{"f", []byte(text)}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c, err = c.WithFreePorts(counting()); err != nil {
+		t.Fatal(err)
+	}
+	for _, l := range slices.Concat(openListeners(c), c.MQTT.Listeners) {
+		if (l.Host == "127.0.0.1") == (l.Port == 5674) {
+			t.Errorf("a listener is at %v", l)
+		}
+	}
+}
+
 func TestInternodePortFromVariables(t *testing.T) {
 	const peers = "cluster_formation.classic_config.nodes.1 = a@one\ncluster_formation.classic_config.nodes.2 = a@two\n"
 	for _, c := range []struct {

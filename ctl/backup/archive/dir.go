@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -36,8 +37,8 @@ type Dir struct {
 	path  string
 	locks []*os.File
 	trust verificationCache
-	// owner is set if root writes to the backups of another user, who gets the new files at Close.
-	owner *unix.Stat_t
+	// handOver is set if root writes to the backups of another user. Close calls it to give that user the new files.
+	handOver func() error
 }
 
 func newDirAt(path string) *Dir {
@@ -85,14 +86,39 @@ func OpenForWriting(path string, create bool) (_ *Dir, err error) {
 		}
 		return nil, err
 	}
-	var format unix.Stat_t
-	if os.Geteuid() == 0 && unix.Stat(d.join(formatFile), &format) == nil && format.Uid != 0 {
-		d.owner = &format
+	if os.Geteuid() == 0 {
+		if d.handOver, err = prepareHandOver(path); err != nil {
+			return nil, errors.Join(fmt.Errorf("open the backup directory: %w", err), d.Close())
+		}
 	}
 	if err := d.prepare(); err != nil {
 		return nil, errors.Join(fmt.Errorf("prepare %s: %w", path, err), d.Close())
 	}
 	return d, nil
+}
+
+// prepareHandOver returns the function that gives root's files to the owner of the file FORMAT, or nil if there is no such owner but root.
+// The directory stays open until that call, so that a link which the owner puts in its place meanwhile is not followed.
+func prepareHandOver(path string) (func() error, error) {
+	root, err := os.OpenRoot(path)
+	if err != nil {
+		return nil, err
+	}
+	format, err := root.Lstat(formatFile)
+	if err != nil { // a new directory has no owner yet
+		return nil, root.Close()
+	}
+	owner := format.Sys().(*syscall.Stat_t)
+	if owner.Uid == 0 {
+		return nil, root.Close()
+	}
+	return func() error {
+		defer root.Close()
+		if err := vfs.ChownRootFiles(root, int(owner.Uid), int(owner.Gid)); err != nil {
+			return fmt.Errorf("give the new files to the owner of the backups: %w; run: chown -R %d:%d %s", err, owner.Uid, owner.Gid, path)
+		}
+		return nil
+	}, nil
 }
 
 // isEmpty reports whether the directory is empty, apart from the files of a new volume or of an interrupted first start.
@@ -173,11 +199,9 @@ func (d *Dir) lock(name string, flag, how int) error {
 
 // Close releases the directory.
 func (d *Dir) Close() (err error) {
-	if d.owner != nil {
-		if fault := vfs.ChownRootFiles(d.path, int(d.owner.Uid), int(d.owner.Gid)); fault != nil {
-			err = fmt.Errorf("give the new files to the owner of the backups: %w; run: chown -R %d:%d %s", fault, d.owner.Uid, d.owner.Gid, d.path)
-		}
-		d.owner = nil
+	if d.handOver != nil {
+		err = d.handOver()
+		d.handOver = nil
 	}
 	for _, f := range d.locks {
 		err = errors.Join(err, f.Close())

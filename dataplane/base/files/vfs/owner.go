@@ -6,16 +6,15 @@ import (
 	"syscall"
 )
 
-// ChownRootFiles gives root's files below path to a user. It follows no link out of the directory.
-func ChownRootFiles(path string, uid, gid int) error {
-	root, err := os.OpenRoot(path)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	return fs.WalkDir(root.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
+// ChownRootFiles gives root's files in a directory to a user. It follows no link out of the directory, and leaves out the directories that
+// IsForeign recognises. Callers find the user through root itself, because that user may put a link in the place of the directory's path.
+func ChownRootFiles(root *os.Root, uid, gid int) error {
+	return fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
+		}
+		if name != "." && entry.IsDir() && IsForeign(entry.Name()) {
+			return fs.SkipDir
 		}
 		info, err := root.Lstat(name)
 		if err != nil {

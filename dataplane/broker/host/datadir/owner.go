@@ -28,8 +28,16 @@ func AsOwner(path string, change func() error) error {
 	case self != 0:
 		return fmt.Errorf("data directory %s belongs to user %d: run the command as that user, or as root", path, owner.Uid)
 	}
+	root, err := os.OpenRoot(path)
+	if err != nil {
+		return fmt.Errorf("open the data directory: %w", err)
+	}
+	defer root.Close()
+	if opened, err := root.Stat("."); err != nil || !os.SameFile(info, opened) {
+		return fmt.Errorf("data directory %s was replaced while the command started; run the command again", path)
+	}
 	err = change()
-	if fault := vfs.ChownRootFiles(path, int(owner.Uid), int(owner.Gid)); fault != nil {
+	if fault := vfs.ChownRootFiles(root, int(owner.Uid), int(owner.Gid)); fault != nil {
 		fault = fmt.Errorf("give the files back to their owner: %w; before you start the node, run: chown -R %d:%d %s",
 			fault, owner.Uid, owner.Gid, path)
 		return errors.Join(err, fault)

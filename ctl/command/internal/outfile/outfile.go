@@ -23,7 +23,7 @@ type New struct {
 	OwnerFrom []string
 }
 
-// Write makes content the content of a file. It follows symbolic links, and also writes to devices and pipes.
+// Write makes content the content of a file. It follows symbolic links (but see resolveForRoot), and also writes to devices and pipes.
 func Write(path string, content []byte, ifNew New) error {
 	err := write(path, content, ifNew)
 	if err == nil {
@@ -36,10 +36,7 @@ func Write(path string, content []byte, ifNew New) error {
 }
 
 func write(path string, content []byte, ifNew New) (err error) {
-	_, absent := os.Stat(path)
-	// Opening the file lets the kernel decide whether this user may write it. With O_CREATE, the kernel also refuses a file or link that a
-	// stranger has put into a shared directory such as /tmp.
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, ifNew.Mode)
+	file, isNew, err := open(path, ifNew.Mode)
 	if err != nil {
 		return err
 	}
@@ -51,7 +48,7 @@ func write(path string, content []byte, ifNew New) (err error) {
 	case !about.Mode().IsRegular():
 		_, err := file.Write(content)
 		return err
-	case errors.Is(absent, fs.ErrNotExist):
+	case isNew:
 		return fill(file, content, ifNew)
 	}
 	// On a full disk, a copy-on-write file system could fail in the middle of overwriting.
@@ -59,6 +56,28 @@ func write(path string, content []byte, ifNew New) (err error) {
 		return err
 	}
 	return overwrite(file, about.Size(), content)
+}
+
+// open opens or creates a file for writing, which lets the kernel decide whether this user may write it. With O_CREATE, the kernel also
+// refuses a file or link that a stranger has put into a shared directory such as /tmp.
+func open(path string, mode fs.FileMode) (_ *os.File, isNew bool, err error) {
+	_, err = os.Stat(path)
+	isNew = errors.Is(err, fs.ErrNotExist)
+	flags := os.O_WRONLY | os.O_CREATE
+	if os.Geteuid() == 0 {
+		target, err := resolveForRoot(path)
+		if err != nil {
+			return nil, false, err
+		}
+		if isNew {
+			flags |= os.O_EXCL // root gives a new file away, so it must not be one that a link has brought there meanwhile
+			if _, err := os.Readlink(path); err == nil {
+				path = target // O_EXCL follows no link
+			}
+		}
+	}
+	file, err := os.OpenFile(path, flags, mode)
+	return file, isNew, err
 }
 
 // fill writes a file that has just been created, and removes it again if that fails.

@@ -105,3 +105,32 @@ func TestFailedWriteDestroysNothing(t *testing.T) {
 		t.Errorf("the directory has %v, %v", left, err)
 	}
 }
+
+// The node's user owns a directory, and has put links there. Without root, the links are the test's own, and so are followed.
+func TestRootFollowsAUsersLinkOnlyToThatUsersFiles(t *testing.T) {
+	users, roots := t.TempDir(), t.TempDir()
+	must(t, errors.Join(os.Chown(users, otherUser(), -1), os.WriteFile(roots+"/old", []byte("old"), 0o600)))
+	for name, to := range map[string]string{"new": roots + "/new", "old": roots + "/old", "dir": roots, "own": "target"} {
+		must(t, errors.Join(os.Symlink(to, users+"/"+name), os.Lchown(users+"/"+name, otherUser(), -1)))
+	}
+	must(t, errors.Join(os.Symlink(users+"/old", roots+"/indirect"), os.Symlink("granted", roots+"/link")))
+	forUser := New{Mode: 0o600, OwnerFrom: []string{users}}
+	isRoot := os.Geteuid() == 0
+	for _, path := range []string{users + "/new", users + "/old", users + "/dir/other", roots + "/indirect"} {
+		if err := Write(path, []byte("text"), forUser); (err != nil) != isRoot {
+			t.Errorf("the write of %s returns %v", path, err)
+		}
+	}
+	if isRoot {
+		expect(t, roots+"/old", "old", 0o600, 0)
+		if left, err := os.ReadDir(roots); err != nil || len(left) != 3 {
+			t.Errorf("root's directory has %v, %v", left, err)
+		}
+	}
+	for link, target := range map[string]string{users + "/own": users + "/target", roots + "/link": roots + "/granted"} {
+		for _, content := range []string{"new", "replaced"} {
+			must(t, Write(link, []byte(content), forUser))
+			expect(t, target, content, 0o600, otherUser())
+		}
+	}
+}

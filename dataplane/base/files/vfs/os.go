@@ -1,11 +1,13 @@
 package vfs
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"math/bits"
 	"os"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 )
@@ -73,8 +75,15 @@ func (o OS) open(path string, flag int) (File, error) {
 // Remove implements FS.
 func (OS) Remove(path string) error { return os.Remove(path) }
 
-// RemoveAll implements FS.
-func (OS) RemoveAll(path string) error { return os.RemoveAll(path) }
+// RemoveAll implements FS. If foreign entries that the node may not delete are all that is left of the tree, the tree gets a hidden name.
+// That frees its name, and ReadDir no longer lists it.
+func (OS) RemoveAll(path string) error {
+	err := os.RemoveAll(path)
+	if errors.Is(err, os.ErrPermission) && holdsOnlyForeign(path) {
+		return os.Rename(path, filepath.Join(filepath.Dir(path), ".removed-"+rand.Text()))
+	}
+	return err
+}
 
 // Rename implements FS.
 func (OS) Rename(from, to string) error { return os.Rename(from, to) }

@@ -45,6 +45,7 @@ func serve(mode string, argv []string) int {
 		fmt.Fprintln(os.Stderr, "Error: the data directory is damaged")
 		return 70
 	}
+	fmt.Println("list of plugins:", os.Getenv("RABBITMQ_ENABLED_PLUGINS_FILE"))
 	c, _, err := config.Load(*file)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -214,6 +215,18 @@ func TestNodeThatDoesNotComeUp(t *testing.T) {
 	}
 	if alive(r) != "" {
 		t.Errorf("left running: %s", alive(r))
+	}
+}
+
+// A node does not start with a list that it cannot read, and the list of an installed RabbitMQ is often closed to other users.
+func TestNodesHaveTheirOwnListOfPlugins(t *testing.T) {
+	r, _ := newRunner(t, "good")
+	if err := r.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	n := r.Nodes()[0]
+	if log, err := os.ReadFile(n.LogFile()); !strings.Contains(string(log), "list of plugins: "+filepath.Join(n.Dir, "enabled_plugins")) {
+		t.Errorf("the node has logged %q, %v", log, err)
 	}
 }
 

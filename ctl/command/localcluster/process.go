@@ -152,6 +152,8 @@ func (c *Cluster) spawn(n Node, binary string) (*child, error) {
 	defer lock.Close() // the lock stays with the child's descriptor
 	cmd := exec.Command(binary, "server", "--node", n.Name, "--data", n.DataDir(), "--config", n.ConfigFile(), "--cookie-file", n.CookieFile)
 	cmd.Dir, cmd.ExtraFiles = c.dir, []*os.File{lock}
+	// The list of plugins in /etc/rabbitmq is another broker's, and is often closed to this user. The user's own variable comes later, and wins.
+	cmd.Env = append([]string{"RABBITMQ_ENABLED_PLUGINS_FILE=" + filepath.Join(n.Dir, "enabled_plugins")}, cmd.Environ()...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {

@@ -123,12 +123,13 @@ type Node struct {
 	vitals    vitals.Meter
 	floorWait floorWait // the wait for the feature flags that this release needs
 
-	caughtUp           atomic.Bool           // an incarnation has caught up with the metadata
-	admitted           atomic.Bool           // AdmitClients was called
-	abandonsOwnCluster atomic.Bool           // the node stops in order to return to its old cluster
-	next               atomic.Uint32         // a NextAction
-	startedShovels     shovel.StartedShovels // which shovels with src-delete-after = queue-length have begun; outlasts incarnations
-	stopAsked          chan struct{}         // closed by Stop
+	caughtUp           atomic.Bool                    // an incarnation has caught up with the metadata
+	admitted           atomic.Bool                    // AdmitClients was called
+	abandonsOwnCluster atomic.Bool                    // the node stops in order to return to its old cluster
+	outgrownBy         atomic.Pointer[raftstore.Peer] // the real leader, if the node stops because its disk is from before its cluster grew
+	next               atomic.Uint32                  // a NextAction
+	startedShovels     shovel.StartedShovels          // which shovels with src-delete-after = queue-length have begun; outlasts incarnations
+	stopAsked          chan struct{}                  // closed by Stop
 	stopOnce           sync.Once
 
 	// applyMu orders the changes of the metadata with the beginning and the end of incarnations.
@@ -298,6 +299,9 @@ func (n *Node) closeAll() error {
 	}
 	if n.links != nil {
 		errs = append(errs, n.links.Close())
+	}
+	if leader := n.outgrownBy.Load(); leader != nil {
+		errs = append(errs, n.giveUpOutgrownDisk(*leader))
 	}
 	if n.storage != nil {
 		clean, err := n.storage.Close()

@@ -205,7 +205,7 @@ func (n *Node) openMetadata() (err error) {
 			return raftstore.RetryingDisk(disk, func() bool { return n.storage.Store().MakeRoom() }, n.log), nil
 		},
 		Stalled: n.storage.Stalled, StalledAlone: n.detector.StalledAlone,
-		PeerApplied: n.detector.PeerApplied, OnHang: currentInc{n}.updateClients,
+		PeerApplied: n.detector.PeerApplied, OnHang: currentInc{n}.updateClients, Outgrown: n.leaveOutgrownCluster,
 		Damaged: func(error) { // Restart the node: the next start finds the damage and repairs it.
 			n.next.CompareAndSwap(uint32(NextNothing), uint32(NextNode))
 			n.Stop()

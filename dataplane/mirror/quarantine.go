@@ -16,6 +16,8 @@ const (
 	// WhyIncomparable means that the histories cannot be compared, but the queue has lost nothing, so it holds or has delivered these
 	// messages.
 	WhyIncomparable = "the history of this copy cannot be compared with the master's, and the queue has lost nothing"
+	// WhyOutgrown means that the node has served alone from a disk of the time before its cluster grew.
+	WhyOutgrown = "this node has served alone from an old disk; these messages may have been confirmed, or consumed already"
 	// WhyDeleted means that the queue was deleted while this node was away.
 	WhyDeleted = "the queue does not exist any more"
 )

@@ -61,3 +61,30 @@ func TestOnlyVoterWaitsIfAConfiguredPeerIsNoMember(t *testing.T) {
 		t.Error("a node whose disk may be from before its cluster grew has started an election")
 	}
 }
+
+func TestOnlyALeaderOfTheSameClusterAndNoEarlierTermShowsAnOutgrownDisk(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	var leaders []Peer
+	c.tune = func(cfg *Config) { cfg.Outgrown = func(leader Peer) { leaders = append(leaders, leader) } }
+	c.start("a").propose("a", vhost(1))
+	s := c.at("a")
+	term := s.raft.CurrentTerm()
+	from := func(address string) raft.RPCHeader { return raft.RPCHeader{ID: []byte("b"), Addr: []byte(address)} }
+	for name, harmless := range map[string]any{
+		"a deposed leader":      &raft.AppendEntriesRequest{RPCHeader: from("b|b:1#id"), Term: term - 1},
+		"another cluster":       &raft.AppendEntriesRequest{RPCHeader: from("b|b:1#other"), Term: term + 1},
+		"an unknown cluster":    &raft.AppendEntriesRequest{RPCHeader: from("b|b:1"), Term: term + 1},
+		"a forgotten candidate": &raft.RequestVoteRequest{RPCHeader: from("b|b:1#id"), Term: term + 1},
+	} {
+		if s.refusesSender(harmless) || len(leaders) > 0 {
+			t.Fatalf("%s counts as proof", name)
+		}
+	}
+	rival := &raft.AppendEntriesRequest{RPCHeader: from("b|b:1#id"), Term: term}
+	for range 2 {
+		if !s.refusesSender(rival) || len(leaders) != 1 || leaders[0] != (Peer{"b", "b:1"}) {
+			t.Errorf("after a rival's request, the leaders are %v", leaders)
+		}
+	}
+}

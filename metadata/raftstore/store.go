@@ -87,6 +87,9 @@ type Config struct {
 	PeerApplied func(node string) uint64
 	// OnHang is called when Hangs has changed. It must not block. May be nil.
 	OnHang func()
+	// Outgrown is called, at most once, if this node leads as the only member of its cluster, and learns that the cluster has grown and has
+	// another leader. The Store's metadata are outdated then. Outgrown must not block. May be nil.
+	Outgrown func(leader Peer)
 	// Damaged is called, at most once, if the files are found to be damaged while they are in use. The Store goes on with the state in
 	// memory, but has to be closed soon, and the next Open fails with a *DamageError. Damaged must not block. May be nil.
 	Damaged func(error)
@@ -136,6 +139,7 @@ type Store struct {
 	logs        *raft.LogCache
 	cluster     clusterID
 	damage      atomic.Bool // noteDamage was called
+	outgrown    atomic.Bool // Config.Outgrown was called
 	hang        hangWatch
 
 	ctx    context.Context
@@ -410,15 +414,15 @@ func (s *Store) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return "", fmt.Errorf("%s is not a member", id)
 }
 
-// refusesSender reports whether a message must be refused, because its sender's release is too old (Config.IsTooOld) or the group was recovered
-// without the sender (Config.ExcludedNodes).
+// refusesSender reports whether a message must be refused, because its sender's release is too old (Config.IsTooOld), the group was recovered
+// without the sender (Config.ExcludedNodes), or this node's metadata are outdated (Config.Outgrown).
 func (s *Store) refusesSender(cmd any) bool {
 	h, ok := cmd.(raft.WithRPCHeader)
 	if !ok {
 		return false
 	}
 	header := h.GetRPCHeader()
-	if s.cfg.IsTooOld(string(header.ID)) {
+	if s.cfg.IsTooOld(string(header.ID)) || s.noticesOutgrownDisk(cmd) {
 		return true
 	}
 	if !slices.Contains(s.cfg.ExcludedNodes, string(header.ID)) {

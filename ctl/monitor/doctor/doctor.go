@@ -145,6 +145,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.checkQuotas()
 	e.checkEachQueue()
 	e.checkUnconfirmed()
+	e.checkOutgrown()
 	e.checkClocks()
 	e.checkUnroutable()
 	e.refusedDeclarations()

@@ -100,22 +100,37 @@ func (e *examination) checkMessagesInDoubt() {
 // checkUnconfirmed notes the quarantined messages that only one copy had, and that therefore seem never to have been confirmed. Any killed
 // node can leave such messages. They matter only if the other copies' disks were restored from snapshots, which only the operator knows.
 func (e *examination) checkUnconfirmed() {
+	e.addQuarantined(mirror.WhyUnconfirmed, admin.Finding{
+		Kind: "messages_in_doubt", Severity: admin.SeverityNote,
+		Cause:  "The other copies lack them, so they were never confirmed or are consumed already, unless those disks were all set back.",
+		Remedy: "If disks were restored from snapshots, publish the messages again within seven days. Otherwise nothing is to be done.",
+	})
+}
+
+// checkOutgrown warns of the messages that a node has quarantined because its disk was from before the cluster grew.
+func (e *examination) checkOutgrown() {
+	e.addQuarantined(mirror.WhyOutgrown, admin.Finding{
+		Kind: "messages_in_doubt", Severity: admin.SeverityWarning,
+		Cause:  "The node's disk was set back to a time when it had no cluster, and the node served alone until the others reached it.",
+		Remedy: "Publish the messages again, or delete their set. Consumers may get those twice that were in the queue when the disk was copied.",
+	})
+}
+
+// addQuarantined adds a finding about the quarantined sets that have the given reason, with the command that publishes the first of them.
+func (e *examination) addQuarantined(reason string, finding admin.Finding) {
 	var ends subjects
 	var first string
 	for _, node := range slices.Sorted(maps.Keys(e.Reports)) {
 		for _, set := range e.Reports[node].Quarantine {
-			if set.Reason == mirror.WhyUnconfirmed && (!e.Limited || slices.Contains(e.VHosts, set.VHost)) {
+			if set.Reason == reason && (!e.Limited || slices.Contains(e.VHosts, set.VHost)) {
 				command := Command("rabbitmqctl", node, "salvage", set.Name)
 				first = cmp.Or(first, command)
 				ends.add(set.VHost, set.Queue, fmt.Sprintf("%d in quarantine; %s", set.Messages, command))
 			}
 		}
 	}
-	e.addAbout(ends, "copy has messages that its queue went on without", "copies have messages that their queues went on without", admin.Finding{
-		Kind: "messages_in_doubt", Severity: admin.SeverityNote,
-		Cause:  "The other copies lack them, so they were never confirmed or are consumed already, unless those disks were all set back.",
-		Remedy: "If disks were restored from snapshots, publish the messages again within seven days. Otherwise nothing is to be done.",
-	}, func(admin.Subject) string { return first })
+	e.addAbout(ends, "copy has messages that its queue went on without", "copies have messages that their queues went on without", finding,
+		func(admin.Subject) string { return first })
 }
 
 // addQuarantineUse adds to the finding about a disk alarm how much quarantine space is used by queues that were deleted while the node was

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -145,7 +146,7 @@ func (p *Prober) quarantine(context.Context, admin.None) (all []admin.Quarantine
 	for _, s := range sets {
 		// GiveBack marks messages that are to return to their queue automatically. WhyLate and WhyUnconfirmed mean that the queue has continued
 		// from a shorter copy.
-		if s.GiveBack != nil || s.Why == mirror.WhyLate || s.Why == mirror.WhyUnconfirmed || s.Why == mirror.WhyDeleted {
+		if s.GiveBack != nil || slices.Contains([]string{mirror.WhyLate, mirror.WhyUnconfirmed, mirror.WhyOutgrown, mirror.WhyDeleted}, s.Why) {
 			all = append(all, admin.QuarantineSet{
 				Name: s.Name, VHost: s.VHost, Queue: s.Label.Name, ID: uint64(s.Queue), Messages: s.Messages, Bytes: s.Bytes, Reason: s.Why,
 				Owed: p.n.Salvage.IsAutoGivenBack(&s),

@@ -11,6 +11,7 @@ package receivebuffer
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -20,8 +21,9 @@ type Socket interface {
 	Size() int64
 	// RoundTrip returns the shortest round trip that was measured lately.
 	RoundTrip() time.Duration
-	// Shrink sets the size to at most bytes, and keeps the kernel from changing it.
-	Shrink(bytes int64)
+	// Shrink sets the size to at most bytes, and keeps the kernel from changing it. If the sender has already been allowed to send
+	// more than would fit, Shrink keeps room for that, allows the sender less from now on, and returns false.
+	Shrink(bytes int64) bool
 	// Enlarge raises the size to about bytes. With free, the kernel may change the size again. Only the socket's reader may call Enlarge.
 	Enlarge(bytes int64, free bool)
 }
@@ -55,6 +57,8 @@ type Account struct {
 	socket  Socket
 	initial int64 // the size with which the socket began
 
+	shrinking atomic.Bool // the socket was cut but is not small enough yet, so its reader tries again
+
 	// Only the reader uses these.
 	untilCheck int64 // the bytes that are read before the next check
 	settled    int64 // the size at the last check, if the socket was not cut then
@@ -86,7 +90,7 @@ func (a *Account) NoteRead(bytes int) {
 		return
 	}
 	size := a.socket.Size()
-	if size != a.settled { // the usual check takes no lock
+	if size != a.settled || a.shrinking.Load() { // the usual check takes no lock
 		a.check()
 	}
 	a.untilCheck = max(size/8, minCheckBytes)
@@ -100,11 +104,15 @@ func (a *Account) check() {
 	if a.closed {
 		return
 	}
-	if a.cutFrom > 0 {
+	before := a.growth
+	switch {
+	case a.shrinking.Load():
+		a.shrinking.Store(!a.socket.Shrink(min(a.share(), a.initial+a.growth)))
+	case a.cutFrom > 0:
 		a.restore()
 	}
 	a.measure()
-	if b.growth > b.limit() {
+	if a.growth > before && b.growth > b.limit() {
 		for other := range b.grown {
 			other.cut()
 		}
@@ -138,11 +146,11 @@ func (a *Account) share() int64 {
 // cut shrinks a socket that is larger than its share. Budget.mu is held.
 func (a *Account) cut() {
 	size, share := a.initial+a.growth, a.share()
-	if size <= share {
+	if size <= share || a.shrinking.Load() {
 		return
 	}
 	a.cutFrom = max(a.cutFrom, size)
-	a.socket.Shrink(share)
+	a.shrinking.Store(!a.socket.Shrink(share))
 	a.measure()
 }
 

@@ -17,6 +17,7 @@ type kernelSocket struct {
 	size, wanted int64
 	roundTrip    time.Duration
 	fixed        bool
+	wideWindow   bool // the sender may send more than a smaller buffer would hold
 	account      *Account
 }
 
@@ -24,7 +25,13 @@ func (s *kernelSocket) Size() int64              { return s.size }
 func (s *kernelSocket) RoundTrip() time.Duration { return s.roundTrip }
 
 // Shrink acts as on a host with Linux's usual rmem_max.
-func (s *kernelSocket) Shrink(bytes int64) { s.size, s.fixed = min(bytes, 2*212992), true }
+func (s *kernelSocket) Shrink(bytes int64) bool {
+	s.fixed = true
+	if !s.wideWindow {
+		s.size = min(bytes, 2*212992)
+	}
+	return !s.wideWindow
+}
 
 func (s *kernelSocket) Enlarge(bytes int64, free bool) { s.size, s.fixed = bytes, !free }
 
@@ -86,6 +93,21 @@ func TestDistantSocketKeepsItsSizeBesideManyNearOnes(t *testing.T) {
 	crowd := connect(b, 300, near, 6*mib)
 	if distant.size != distant.wanted || growthOf(append(crowd, distant)) > limit {
 		t.Errorf("the distant socket has %d bytes, and the others have grown by %d", distant.size, growthOf(crowd))
+	}
+}
+
+func TestSocketShrinksOnceItsWindowHas(t *testing.T) {
+	b := newBudget()
+	wide := connect(b, 1, near, 6*mib)[0]
+	wide.wideWindow = true
+	connect(b, 100, near, 6*mib)
+	if !wide.fixed || wide.size != wide.wanted {
+		t.Errorf("with a wide window, the socket is %+v", wide)
+	}
+	wide.wideWindow = false
+	wide.read()
+	if wide.size > mib {
+		t.Errorf("with a narrow window, the socket is %+v", wide)
 	}
 }
 

@@ -1,6 +1,7 @@
 package receivebuffer
 
 import (
+	"io"
 	"net"
 	"testing"
 	"time"
@@ -39,7 +40,7 @@ func TestKernelShrinksAndEnlarges(t *testing.T) {
 		do    func(int64)
 		fixed bool
 	}{
-		{200 << 10, socket.Shrink, true},
+		{200 << 10, func(size int64) { socket.Shrink(size) }, true},
 		{2 * mib, func(size int64) { socket.Enlarge(size, false) }, true},
 		{4 * mib, func(size int64) { socket.Enlarge(size, true) }, false},
 	} {
@@ -52,5 +53,56 @@ func TestKernelShrinksAndEnlarges(t *testing.T) {
 	conn.Close()
 	if NewBudget(nil).Open(socket) != nil {
 		t.Error("a closed socket has an account")
+	}
+}
+
+// The kernel would drop the data that the sender has been allowed to send, if the buffer became too small for them.
+func TestBufferKeepsRoomForItsWindow(t *testing.T) {
+	const small = 128 << 10
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	sender, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sender.Close()
+	receiver, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer receiver.Close()
+	raw, err := receiver.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	socket := Descriptor(func(f func(int)) { _ = raw.Control(func(fd uintptr) { f(int(fd)) }) })
+	transfer := func() {
+		piece := make([]byte, 16<<10)
+		for range 256 {
+			if _, err := sender.Write(piece); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := io.ReadFull(receiver, piece); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	socket.Enlarge(2*mib, false)
+	transfer()
+	var window uint32 // stays 0 on a kernel that reports none
+	socket(func(fd int) {
+		if about, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			window = about.Rcv_wnd
+		}
+	})
+	if socket.Shrink(small); socket.Size() < int64(window) {
+		t.Errorf("the buffer has %d bytes, and its window %d", socket.Size(), window)
+	}
+	transfer()
+	if !socket.Shrink(small) || socket.Size() != small {
+		t.Errorf("after the window was used up, the buffer has %d bytes", socket.Size())
 	}
 }

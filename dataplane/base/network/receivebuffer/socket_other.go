@@ -14,7 +14,7 @@ func (Descriptor) Size() int64 { return 0 }
 func (Descriptor) RoundTrip() time.Duration { return 0 }
 
 // Shrink implements Socket.
-func (Descriptor) Shrink(int64) {}
+func (Descriptor) Shrink(int64) bool { return true }
 
 // Enlarge implements Socket.
 func (Descriptor) Enlarge(int64, bool) {}

@@ -396,6 +396,7 @@ func (c *Client) alarm() *alarm {
 
 // setBlocked marks the connection as blocked for a reason, or as unblocked for "", and has the protocol tell the client.
 func (c *Client) setBlocked(reason string) {
+	c.Socket.buffer.SetPaused(reason != "")
 	c.blocked.Store(reason != "")
 	c.conn.Blocked(reason)
 }

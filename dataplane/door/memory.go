@@ -39,7 +39,7 @@ const (
 // minReceiveBuffers lets one distant client of the smallest node use the largest receive buffer that Linux gives by default.
 const minReceiveBuffers = 32 << 20
 
-// receiveBufferLimit returns by how many bytes the kernel may enlarge the receive buffers of all clients together. Those buffers hold
+// receiveBufferLimit returns by how many bytes the receive buffers of all clients together grow freely. Those buffers hold
 // messages that are still arriving, so they get as much memory as the pool for such messages.
 func (m MemoryPlan) receiveBufferLimit() int64 { return max(m.Incoming.Limit(), minReceiveBuffers) }
 

@@ -29,10 +29,9 @@ func (k *socketKeeper) Accept() (net.Conn, error) {
 	return nc, err
 }
 
-// The test enlarges each buffer itself, because the kernel's own tuning depends on timing.
 func TestReceiveBuffersOfAllClientsAreBounded(t *testing.T) {
-	const clients, grown, limit = 40, 3 << 20, 32 << 20
-	s, _ := serve(t, newFakeBroker(), Config{Memory: door.MemoryPlan{Incoming: memory.NewPool(1 << 20)}})
+	const clients, limit = 100, 32 << 20
+	s, _ := serve(t, newFakeBroker(), Config{Memory: door.MemoryPlan{Incoming: memory.NewPool(limit)}})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -42,19 +41,16 @@ func TestReceiveBuffersOfAllClientsAreBounded(t *testing.T) {
 	serving.Go(func() { _ = s.Serve(keeper) })
 	defer serving.Wait()
 	defer l.Close()
-	withSocket := func(i int, f func(fd int)) {
+	sizeOf := func(i int) (size int) {
 		keeper.mu.Lock()
 		defer keeper.mu.Unlock()
 		raw, err := keeper.sockets[i].SyscallConn()
-		if err != nil || raw.Control(func(fd uintptr) { f(int(fd)) }) != nil {
+		if err != nil || raw.Control(func(fd uintptr) { size, _ = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF) }) != nil {
 			t.Fatalf("socket %d is closed", i)
 		}
-	}
-	sizeOf := func(i int) (size int) {
-		withSocket(i, func(fd int) { size, _ = unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF) })
 		return size
 	}
-	var initial, wanted, sum int
+	growth, message := 0, rabbit.Publishing{Body: make([]byte, 100_000)}
 	for i := range clients {
 		conn, err := rabbit.Dial("amqp://guest:guest@" + l.Addr().String())
 		if err != nil {
@@ -62,23 +58,18 @@ func TestReceiveBuffersOfAllClientsAreBounded(t *testing.T) {
 		}
 		defer conn.Close()
 		ch := open(t, conn)
-		initial += sizeOf(i)
-		withSocket(i, func(fd int) {
-			_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, grown/2) // the kernel makes room for so many bytes
-			_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, 1)
-		})
-		wanted += sizeOf(i)
-		if err := ch.Publish("", "nowhere", false, false, rabbit.Publishing{Body: make([]byte, 64<<10)}); err != nil {
+		initial := sizeOf(i)
+		for range 40 {
+			if err := ch.Publish("", "nowhere", false, false, message); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := ch.Qos(1, 0, false); err != nil { // the answer shows that the messages were read
 			t.Fatal(err)
 		}
-		if err := ch.Qos(1, 0, false); err != nil { // the answer shows that the message was read
-			t.Fatal(err)
-		}
+		growth += sizeOf(i) - initial
 	}
-	for i := range clients {
-		sum += sizeOf(i)
-	}
-	if wanted-initial <= limit || sum-initial > limit+grown {
-		t.Errorf("the buffers began with %d bytes, would have %d, and have %d", initial, wanted, sum)
+	if growth == 0 || growth > limit*3/2 {
+		t.Errorf("the buffers have grown by %d bytes", growth)
 	}
 }

@@ -1,38 +1,47 @@
 // Package receivebuffer bounds the memory in the kernel's receive buffers of many TCP sockets.
 //
-// Linux enlarges the buffer of a socket that is read quickly, up to net.ipv4.tcp_rmem, and never shrinks it. When the reading stops, as in
-// an alarm, the senders fill all those buffers, and a container is charged for them. A small fixed size would slow distant senders, since a
-// sender can send only one buffer in each round trip.
+// Linux enlarges the buffer of a socket that is read quickly, up to net.ipv4.tcp_rmem. When the reading stops, as in an alarm, the senders
+// fill all those buffers, and a container is charged for them. A small fixed size would slow distant senders, since a sender can send only
+// one window in each round trip. Nor can a buffer be made smaller afterwards: the kernel would drop data that the sender was allowed to
+// send, and the sender would back off for up to two minutes.
 //
-// So the kernel goes on choosing the sizes, and a [Budget] adds up their growth: the bytes beyond the size with which each socket began.
-// Only when that sum exceeds the limit are sockets cut to their shares. A socket's share is proportional to its round trip, so that all
-// shares allow the same rate. A socket that was cut gets its size back as its share grows.
+// So a [Budget] takes the growth of the buffers over from the kernel. A buffer grows with the kernel's measurement of its traffic, as long
+// as the growth of all buffers stays within the limit. Beyond the limit, a buffer grows only up to its share of a reserve. Shares are
+// proportional to the round trips, so that all of them allow the same rate. Since nothing is taken back, the sum of the shares can exceed the
+// reserve, but only by the logarithm of the number of sockets.
 package receivebuffer
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
-// Socket is the receive buffer of a connection. Sizes are in bytes of the kernel's memory.
+// Socket is the receive buffer of a connection. A size is in bytes of the kernel's memory, and a window in bytes of payload.
 type Socket interface {
-	// Size returns the present size, or 0 if it is unknown.
+	// TakeOver keeps the kernel from changing the size. It returns false if that is impossible, or if the size was fixed already.
+	TakeOver() bool
+	// HandBack lets the kernel change the size again.
+	HandBack()
+	// Size returns the present size.
 	Size() int64
-	// RoundTrip returns the shortest round trip that was measured lately.
-	RoundTrip() time.Duration
-	// Shrink sets the size to at most bytes, and keeps the kernel from changing it. If the sender has already been allowed to send
-	// more than would fit, Shrink keeps room for that, allows the sender less from now on, and returns false.
-	Shrink(bytes int64) bool
-	// Enlarge raises the size to about bytes. With free, the kernel may change the size again. Only the socket's reader may call Enlarge.
-	Enlarge(bytes int64, free bool)
+	// Traffic returns the most bytes that were read within one round trip, and the shortest round trip that was measured lately.
+	Traffic() (perRoundTrip int64, roundTrip time.Duration)
+	// Enlarge makes room for a window.
+	Enlarge(window int64)
 }
 
 const (
+	// sizePerWindow is how many bytes of a buffer one byte of its window is expected to take.
+	sizePerWindow = 2
+	// windowPerTraffic is how many times a window is larger than the traffic of a round trip. That leaves room for a sender in TCP's
+	// slow start, which doubles its rate in each round trip.
+	windowPerTraffic = 3
 	// Round trips count as at least nearest and at most farthest, so that no socket takes all shares.
 	nearest  = 100 * time.Microsecond
 	farthest = 300 * time.Millisecond
-	// minCheckBytes is how much a socket is read at least between two checks of its size.
+	// minRoundTrips is the least by which the reserve is divided, so that the first near sockets leave enough for a distant one.
+	minRoundTrips = 50 * time.Millisecond
+	// minCheckBytes is how much a socket is read at least between two checks of its traffic.
 	minCheckBytes = 32 << 10
 )
 
@@ -41,15 +50,12 @@ type Budget struct {
 	limit func() int64
 
 	mu         sync.Mutex
-	grown      map[*Account]struct{}
-	growth     int64         // of all accounts in grown
-	roundTrips time.Duration // their sum over all accounts in grown
+	growth     int64         // the bytes beyond the sizes with which the sockets began
+	roundTrips time.Duration // the sum over the sockets that have asked for a share
 }
 
-// NewBudget makes a Budget. limit returns the bytes by which all buffers together may grow.
-func NewBudget(limit func() int64) *Budget {
-	return &Budget{limit: limit, grown: map[*Account]struct{}{}}
-}
+// NewBudget makes a Budget. limit returns the bytes by which all buffers together grow freely. The reserve is half as large.
+func NewBudget(limit func() int64) *Budget { return &Budget{limit: limit} }
 
 // Account is one socket's part of a Budget. A nil Account does nothing.
 type Account struct {
@@ -57,30 +63,26 @@ type Account struct {
 	socket  Socket
 	initial int64 // the size with which the socket began
 
-	shrinking atomic.Bool // the socket was cut but is not small enough yet, so its reader tries again
-
 	// Only the reader uses these.
 	untilCheck int64 // the bytes that are read before the next check
-	settled    int64 // the size at the last check, if the socket was not cut then
+	window     int64 // the window for which the buffer has room
 
 	// Budget.mu guards the rest.
 	growth    int64
-	roundTrip time.Duration
-	cutFrom   int64 // the size that the kernel had chosen when the socket was cut; 0 while the kernel chooses
+	roundTrip time.Duration // 0 until the socket asks for a share
 	closed    bool
 }
 
-// Open returns the Account of a new socket, or nil if the size of its buffer is unknown.
+// Open returns the Account of a new socket, or nil if the socket's size cannot be controlled.
 func (b *Budget) Open(socket Socket) *Account {
-	size := socket.Size()
-	if size == 0 {
+	if !socket.TakeOver() {
 		return nil
 	}
-	return &Account{budget: b, socket: socket, initial: size, untilCheck: minCheckBytes, settled: size}
+	size := socket.Size()
+	return &Account{budget: b, socket: socket, initial: size, untilCheck: minCheckBytes, window: size / sizePerWindow}
 }
 
-// NoteRead is called by the socket's reader after each read. The kernel enlarges a buffer only if a good part of it is read within one
-// round trip, so a check after each eighth of the buffer notices any growth soon.
+// NoteRead is called by the socket's reader after each read. It enlarges the buffer if the traffic needs that, and the budget allows it.
 func (a *Account) NoteRead(bytes int) {
 	if a == nil {
 		return
@@ -89,83 +91,64 @@ func (a *Account) NoteRead(bytes int) {
 	if a.untilCheck > 0 {
 		return
 	}
-	size := a.socket.Size()
-	if size != a.settled || a.shrinking.Load() { // the usual check takes no lock
-		a.check()
+	traffic, roundTrip := a.socket.Traffic()
+	if wanted := windowPerTraffic * traffic; a.isClearlyMore(wanted) {
+		a.grow(wanted, roundTrip)
 	}
-	a.untilCheck = max(size/8, minCheckBytes)
+	a.untilCheck = max(a.window/8, minCheckBytes)
 }
 
-// check brings the account and its socket in line with the budget.
-func (a *Account) check() {
+// SetPaused says whether the socket's reader has stopped for long, as in an alarm. The kernel has the buffer meanwhile. Without reads it
+// enlarges the buffer only if the window that it has granted takes more memory than expected, and with a locked size it would drop those
+// data instead. SetPaused may be called from any goroutine.
+func (a *Account) SetPaused(paused bool) {
+	switch {
+	case a == nil:
+	case paused:
+		a.socket.HandBack()
+	default:
+		a.socket.TakeOver()
+	}
+}
+
+// isClearlyMore reports whether a window is worth the system calls that enlarge the buffer.
+func (a *Account) isClearlyMore(window int64) bool { return window >= a.window+a.window/4 }
+
+// grow enlarges the buffer for the wanted window, or for as much of that window as the budget allows.
+func (a *Account) grow(wanted int64, roundTrip time.Duration) {
 	b := a.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if a.closed {
 		return
 	}
-	before := a.growth
-	switch {
-	case a.shrinking.Load():
-		a.shrinking.Store(!a.socket.Shrink(min(a.share(), a.initial+a.growth)))
-	case a.cutFrom > 0:
-		a.restore()
+	allowed := a.initial + a.growth + max(b.limit()-b.growth, 0)
+	if wanted*sizePerWindow > allowed {
+		allowed = max(allowed, a.initial+a.share(roundTrip))
 	}
-	a.measure()
-	if a.growth > before && b.growth > b.limit() {
-		for other := range b.grown {
-			other.cut()
-		}
-	}
-	a.settled = 0
-	if a.cutFrom == 0 {
-		a.settled = a.initial + a.growth
-	}
-}
-
-// measure records the socket's present size. A socket joins the sharing when it first grows. Budget.mu is held.
-func (a *Account) measure() {
-	b := a.budget
-	growth := max(a.socket.Size()-a.initial, 0)
-	b.growth += growth - a.growth
-	a.growth = growth
-	if growth > 0 && a.roundTrip == 0 {
-		a.roundTrip = min(max(a.socket.RoundTrip(), nearest), farthest)
-		b.roundTrips += a.roundTrip
-		b.grown[a] = struct{}{}
-	}
-}
-
-// share returns the size to which the socket is entitled. The shares leave a quarter of the limit free, so that cuts are rare. Budget.mu is
-// held.
-func (a *Account) share() int64 {
-	shared := float64(a.budget.limit()) * 3 / 4
-	return a.initial + int64(shared*float64(a.roundTrip)/float64(a.budget.roundTrips))
-}
-
-// cut shrinks a socket that is larger than its share. Budget.mu is held.
-func (a *Account) cut() {
-	size, share := a.initial+a.growth, a.share()
-	if size <= share || a.shrinking.Load() {
+	window := min(wanted, allowed/sizePerWindow)
+	if !a.isClearlyMore(window) {
 		return
 	}
-	a.cutFrom = max(a.cutFrom, size)
-	a.shrinking.Store(!a.socket.Shrink(share))
-	a.measure()
+	a.window = window
+	a.socket.Enlarge(window)
+	growth := max(a.socket.Size()-a.initial, a.growth) // the size of a closed socket is 0
+	b.growth += growth - a.growth
+	a.growth = growth
 }
 
-// restore enlarges a socket that was cut, if its share allows its former size, or clearly more than its present size. Budget.mu is held.
-func (a *Account) restore() {
-	switch size, share := a.initial+a.growth, a.share(); {
-	case share >= a.cutFrom:
-		a.socket.Enlarge(a.cutFrom, true)
-		a.cutFrom = 0
-	case share >= size*3/2:
-		a.socket.Enlarge(share, false)
+// share returns the socket's part of the reserve. Budget.mu is held.
+func (a *Account) share(roundTrip time.Duration) int64 {
+	b := a.budget
+	if a.roundTrip == 0 {
+		a.roundTrip = min(max(roundTrip, nearest), farthest)
+		b.roundTrips += a.roundTrip
 	}
+	reserve := float64(b.limit()) / 2
+	return int64(reserve * float64(a.roundTrip) / float64(max(b.roundTrips, minRoundTrips)))
 }
 
-// Close gives the socket's share to the other sockets. It may be called from any goroutine.
+// Close gives the socket's memory to the other sockets. It may be called from any goroutine.
 func (a *Account) Close() {
 	if a == nil {
 		return
@@ -176,5 +159,4 @@ func (a *Account) Close() {
 	b.growth -= a.growth
 	b.roundTrips -= a.roundTrip
 	a.growth, a.roundTrip, a.closed = 0, 0, true
-	delete(b.grown, a)
 }

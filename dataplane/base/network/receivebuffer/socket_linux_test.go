@@ -5,104 +5,70 @@ import (
 	"net"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
-func TestKernelShrinksAndEnlarges(t *testing.T) {
+func socketPair(t *testing.T) (sender net.Conn, receiver *net.TCPConn, socket Descriptor) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	conn, err := net.Dial("tcp", l.Addr().String())
+	if sender, err = net.Dial("tcp", l.Addr().String()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { sender.Close() })
+	if receiver, err = l.(*net.TCPListener).AcceptTCP(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { receiver.Close() })
+	raw, err := receiver.SyscallConn()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close()
-	raw, err := conn.(*net.TCPConn).SyscallConn()
-	if err != nil {
-		t.Fatal(err)
+	return sender, receiver, func(f func(int)) { _ = raw.Control(func(fd uintptr) { f(int(fd)) }) }
+}
+
+func TestOnlyEnlargeChangesTheSize(t *testing.T) {
+	sender, receiver, socket := socketPair(t)
+	if !socket.TakeOver() {
+		t.Fatal("the socket is not taken over")
 	}
-	socket := Descriptor(func(f func(int)) { _ = raw.Control(func(fd uintptr) { f(int(fd)) }) })
-	option := func(name int) (value int) {
-		socket(func(fd int) { value, err = unix.GetsockoptInt(fd, unix.SOL_SOCKET, name) })
-		if err != nil {
+	for _, window := range []int64{0, mib / 2, 2 * mib} {
+		socket.Enlarge(window)
+		size := socket.Size()
+		sent := make(chan error, 1)
+		go func() { _, err := sender.Write(make([]byte, 32*mib+1)); sent <- err }()
+		if _, err := io.ReadFull(receiver, make([]byte, 32*mib+1)); err != nil || <-sent != nil {
 			t.Fatal(err)
 		}
-		return value
-	}
-	if rt := socket.RoundTrip(); rt <= 0 || rt > time.Minute {
-		t.Errorf("the round trip is %v", rt)
-	}
-	for _, step := range []struct {
-		size  int64
-		do    func(int64)
-		fixed bool
-	}{
-		{200 << 10, func(size int64) { socket.Shrink(size) }, true},
-		{2 * mib, func(size int64) { socket.Enlarge(size, false) }, true},
-		{4 * mib, func(size int64) { socket.Enlarge(size, true) }, false},
-	} {
-		step.do(step.size)
-		fixed := option(unix.SO_BUF_LOCK)&unix.SOCK_RCVBUF_LOCK != 0
-		if size := socket.Size(); size < step.size/2 || size > 2*step.size || fixed != step.fixed || option(unix.SO_RCVLOWAT) != 1 {
-			t.Errorf("for %d bytes, the buffer has %d, and is fixed: %t", step.size, size, fixed)
+		if size < window || socket.Size() != size {
+			t.Errorf("for a window of %d, the size is %d, and %d after traffic", window, size, socket.Size())
 		}
 	}
-	conn.Close()
-	if NewBudget(nil).Open(socket) != nil {
-		t.Error("a closed socket has an account")
+	if traffic, roundTrip := socket.Traffic(); traffic < 10<<10 || roundTrip <= 0 || roundTrip > time.Minute {
+		t.Errorf("the traffic is %d bytes in %v", traffic, roundTrip)
 	}
 }
 
-// The kernel would drop the data that the sender has been allowed to send, if the buffer became too small for them.
-func TestBufferKeepsRoomForItsWindow(t *testing.T) {
-	const small = 128 << 10
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	sender, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sender.Close()
-	receiver, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer receiver.Close()
-	raw, err := receiver.(*net.TCPConn).SyscallConn()
-	if err != nil {
-		t.Fatal(err)
-	}
-	socket := Descriptor(func(f func(int)) { _ = raw.Control(func(fd uintptr) { f(int(fd)) }) })
-	transfer := func() {
-		piece := make([]byte, 16<<10)
-		for range 256 {
-			if _, err := sender.Write(piece); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := io.ReadFull(receiver, piece); err != nil {
-				t.Fatal(err)
-			}
+func TestConfiguredOrClosedSocketHasNoAccount(t *testing.T) {
+	for name, prepare := range map[string]func(*net.TCPConn) error{
+		"configured": func(c *net.TCPConn) error { return c.SetReadBuffer(64 << 10) }, "closed": (*net.TCPConn).Close,
+	} {
+		_, receiver, socket := socketPair(t)
+		if err := prepare(receiver); err != nil || newBudget().Open(socket) != nil {
+			t.Errorf("a socket that is %s has an account (%v)", name, err)
 		}
 	}
-	socket.Enlarge(2*mib, false)
-	transfer()
-	var window uint32 // stays 0 on a kernel that reports none
-	socket(func(fd int) {
-		if about, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			window = about.Rcv_wnd
+}
+
+func TestKernelHasTheBufferDuringAPause(t *testing.T) {
+	_, _, socket := socketPair(t)
+	account := newBudget().Open(socket)
+	for _, paused := range []bool{true, false} {
+		account.SetPaused(paused)
+		if kernelHadIt := socket.TakeOver(); kernelHadIt != paused {
+			t.Errorf("paused: %t, and the kernel has the buffer: %t", paused, kernelHadIt)
 		}
-	})
-	if socket.Shrink(small); socket.Size() < int64(window) {
-		t.Errorf("the buffer has %d bytes, and its window %d", socket.Size(), window)
-	}
-	transfer()
-	if !socket.Shrink(small) || socket.Size() != small {
-		t.Errorf("after the window was used up, the buffer has %d bytes", socket.Size())
+		socket.HandBack()
 	}
 }

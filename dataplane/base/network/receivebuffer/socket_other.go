@@ -4,17 +4,20 @@ package receivebuffer
 
 import "time"
 
-// Descriptor is the Socket of a TCP connection. Its size is unknown outside Linux, so a Budget leaves the socket as it is.
+// Descriptor is the Socket of a TCP connection. Outside Linux, a Budget leaves the socket to the kernel.
 type Descriptor func(f func(fd int))
+
+// TakeOver implements Socket.
+func (Descriptor) TakeOver() bool { return false }
+
+// HandBack implements Socket.
+func (Descriptor) HandBack() {}
 
 // Size implements Socket.
 func (Descriptor) Size() int64 { return 0 }
 
-// RoundTrip implements Socket.
-func (Descriptor) RoundTrip() time.Duration { return 0 }
-
-// Shrink implements Socket.
-func (Descriptor) Shrink(int64) bool { return true }
+// Traffic implements Socket.
+func (Descriptor) Traffic() (int64, time.Duration) { return 0, 0 }
 
 // Enlarge implements Socket.
-func (Descriptor) Enlarge(int64, bool) {}
+func (Descriptor) Enlarge(int64) {}

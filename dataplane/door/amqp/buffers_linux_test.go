@@ -69,7 +69,7 @@ func TestReceiveBuffersOfAllClientsAreBounded(t *testing.T) {
 		}
 		growth += sizeOf(i) - initial
 	}
-	if growth == 0 || growth > limit*3/2 {
+	if growth == 0 || growth > 3*limit {
 		t.Errorf("the buffers have grown by %d bytes", growth)
 	}
 }

@@ -5,10 +5,13 @@
 // one window in each round trip. Nor can a buffer be made smaller afterwards: the kernel would drop data that the sender was allowed to
 // send, and the sender would back off for up to two minutes.
 //
-// So a [Budget] takes the growth of the buffers over from the kernel. A buffer grows with the kernel's measurement of its traffic, as long
-// as the growth of all buffers stays within the limit. Beyond the limit, a buffer grows only up to its share of a reserve. Shares are
-// proportional to the round trips, so that all of them allow the same rate. Since nothing is taken back, the sum of the shares can exceed the
-// reserve, but only by the logarithm of the number of sockets.
+// So a [Budget] decides each growth before it happens. A socket begins locked: the kernel cannot change its size. When its traffic needs
+// more, the socket is handed back to the kernel, as long as the growth of all buffers stays within the limit. Beyond the limit, a socket that
+// grows is locked again, and the Budget enlarges a buffer only up to its share of a reserve. Shares are proportional to the round trips, so
+// that all of them allow the same rate. Since nothing is taken back, the sum of the shares can exceed the reserve, but only by the logarithm
+// of the number of sockets.
+//
+// Busy sockets stay unlocked where possible, because a full buffer that is locked drops a packet now and then.
 package receivebuffer
 
 import (
@@ -24,7 +27,8 @@ type Socket interface {
 	HandBack()
 	// Size returns the present size.
 	Size() int64
-	// Traffic returns the most bytes that were read within one round trip, and the shortest round trip that was measured lately.
+	// Traffic returns the most bytes that were read within one round trip, or the unread bytes if those are more. It also returns the shortest
+	// round trip that was measured lately.
 	Traffic() (perRoundTrip int64, roundTrip time.Duration)
 	// Enlarge makes room for a window.
 	Enlarge(window int64)
@@ -41,6 +45,8 @@ const (
 	farthest = 300 * time.Millisecond
 	// minRoundTrips is the least by which the reserve is divided, so that the first near sockets leave enough for a distant one.
 	minRoundTrips = 50 * time.Millisecond
+	// firstStep is the growth that is counted at least for an unlocked socket, since the kernel may add so much before the next check.
+	firstStep = 4 << 20
 	// minCheckBytes is how much a socket is read at least between two checks of its traffic.
 	minCheckBytes = 32 << 10
 )
@@ -66,11 +72,13 @@ type Account struct {
 	// Only the reader uses these.
 	untilCheck int64 // the bytes that are read before the next check
 	window     int64 // the window for which the buffer has room
+	size       int64 // the size at the last check
 
 	// Budget.mu guards the rest.
 	growth    int64
 	roundTrip time.Duration // 0 until the socket asks for a share
 	closed    bool
+	unlocked  bool // the kernel chooses the size; only the reader changes this field
 }
 
 // Open returns the Account of a new socket, or nil if the socket's size cannot be controlled.
@@ -79,7 +87,7 @@ func (b *Budget) Open(socket Socket) *Account {
 		return nil
 	}
 	size := socket.Size()
-	return &Account{budget: b, socket: socket, initial: size, untilCheck: minCheckBytes, window: size / sizePerWindow}
+	return &Account{budget: b, socket: socket, initial: size, untilCheck: minCheckBytes, window: size / sizePerWindow, size: size}
 }
 
 // NoteRead is called by the socket's reader after each read. It enlarges the buffer if the traffic needs that, and the budget allows it.
@@ -91,22 +99,52 @@ func (a *Account) NoteRead(bytes int) {
 	if a.untilCheck > 0 {
 		return
 	}
-	traffic, roundTrip := a.socket.Traffic()
-	if wanted := windowPerTraffic * traffic; a.isClearlyMore(wanted) {
-		a.grow(wanted, roundTrip)
+	if a.unlocked {
+		a.followKernel()
+	} else if traffic, roundTrip := a.socket.Traffic(); a.isClearlyMore(windowPerTraffic * traffic) {
+		a.grow(windowPerTraffic*traffic, roundTrip)
 	}
 	a.untilCheck = max(a.window/8, minCheckBytes)
+}
+
+// followKernel counts the growth of an unlocked socket, and locks the socket if that growth has exceeded the limit.
+func (a *Account) followKernel() {
+	size := a.socket.Size()
+	if size <= a.size {
+		return
+	}
+	a.size, a.window = size, size/sizePerWindow
+	b := a.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if a.count(size-a.initial) && b.growth > b.limit() {
+		a.socket.TakeOver()
+		a.unlocked = false
+	}
+}
+
+// count raises the growth that is counted for the socket, and reports whether it was less before. Budget.mu is held.
+func (a *Account) count(growth int64) bool {
+	if a.closed || growth <= a.growth {
+		return false
+	}
+	a.budget.growth += growth - a.growth
+	a.growth = growth
+	return true
 }
 
 // SetPaused says whether the socket's reader has stopped for long, as in an alarm. The kernel has the buffer meanwhile. Without reads it
 // enlarges the buffer only if the window that it has granted takes more memory than expected, and with a locked size it would drop those
 // data instead. SetPaused may be called from any goroutine.
 func (a *Account) SetPaused(paused bool) {
-	switch {
-	case a == nil:
-	case paused:
+	if a == nil {
+		return
+	}
+	a.budget.mu.Lock()
+	defer a.budget.mu.Unlock()
+	if paused {
 		a.socket.HandBack()
-	default:
+	} else if !a.unlocked {
 		a.socket.TakeOver()
 	}
 }
@@ -114,7 +152,8 @@ func (a *Account) SetPaused(paused bool) {
 // isClearlyMore reports whether a window is worth the system calls that enlarge the buffer.
 func (a *Account) isClearlyMore(window int64) bool { return window >= a.window+a.window/4 }
 
-// grow enlarges the buffer for the wanted window, or for as much of that window as the budget allows.
+// grow enlarges the buffer for the wanted window, or for as much of that window as the budget allows. It unlocks the socket if the limit
+// leaves room for the kernel's next step.
 func (a *Account) grow(wanted int64, roundTrip time.Duration) {
 	b := a.budget
 	b.mu.Lock()
@@ -126,15 +165,16 @@ func (a *Account) grow(wanted int64, roundTrip time.Duration) {
 	if wanted*sizePerWindow > allowed {
 		allowed = max(allowed, a.initial+a.share(roundTrip))
 	}
-	window := min(wanted, allowed/sizePerWindow)
-	if !a.isClearlyMore(window) {
-		return
+	if window := min(wanted, allowed/sizePerWindow); a.isClearlyMore(window) {
+		a.socket.Enlarge(window)
+		a.window, a.size = window, a.socket.Size()
+		a.count(a.size - a.initial)
 	}
-	a.window = window
-	a.socket.Enlarge(window)
-	growth := max(a.socket.Size()-a.initial, a.growth) // the size of a closed socket is 0
-	b.growth += growth - a.growth
-	a.growth = growth
+	if b.growth+firstStep <= b.limit() {
+		a.socket.HandBack()
+		a.unlocked = true
+		a.count(firstStep)
+	}
 }
 
 // share returns the socket's part of the reserve. Budget.mu is held.

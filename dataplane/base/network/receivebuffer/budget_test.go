@@ -12,15 +12,17 @@ const (
 	near, far   = 50 * time.Microsecond, 50 * time.Millisecond
 )
 
-// senderSocket is a socket whose sender fills each window, up to the bytes that it can send in a round trip.
+// senderSocket is a socket whose sender fills each window, up to the bytes that it can send in a round trip. Unless the socket is locked, its
+// kernel makes the buffer four times as large as that traffic.
 type senderSocket struct {
 	size, canSend int64
 	roundTrip     time.Duration
+	locked        bool
 	account       *Account
 }
 
-func (s *senderSocket) TakeOver() bool                  { return true }
-func (s *senderSocket) HandBack()                       {}
+func (s *senderSocket) TakeOver() bool                  { s.locked = true; return true }
+func (s *senderSocket) HandBack()                       { s.locked = false }
 func (s *senderSocket) Size() int64                     { return s.size }
 func (s *senderSocket) Traffic() (int64, time.Duration) { return min(s.size/2, s.canSend), s.roundTrip }
 func (s *senderSocket) Enlarge(window int64)            { s.size = max(s.size, 2*window) }
@@ -30,6 +32,9 @@ func (s *senderSocket) isSlowed() bool { return s.size/2 < s.canSend }
 func (s *senderSocket) read(roundTrips int) {
 	for range roundTrips {
 		bytes, _ := s.Traffic()
+		if !s.locked {
+			s.size = max(s.size, 4*bytes)
+		}
 		s.account.NoteRead(int(bytes))
 	}
 }
@@ -39,7 +44,7 @@ func connect(b *Budget, count int, roundTrip time.Duration, canSend int64) (all 
 	for range count {
 		s := &senderSocket{size: initialSize, canSend: canSend, roundTrip: roundTrip}
 		s.account = b.Open(s)
-		s.read(5)
+		s.read(8)
 		all = append(all, s)
 	}
 	return all
@@ -57,7 +62,7 @@ func newBudget() *Budget { return NewBudget(func() int64 { return limit }) }
 func TestWithinTheLimitNoSenderIsSlowed(t *testing.T) {
 	b := newBudget()
 	for _, s := range append(connect(b, 1, far, 3*mib), connect(b, 4, near, mib/2)...) {
-		if s.isSlowed() {
+		if s.isSlowed() || s.locked {
 			t.Errorf("%+v", s)
 		}
 	}
@@ -74,6 +79,20 @@ func TestGrowthIsBounded(t *testing.T) {
 		if sum := growthOf(connect(newBudget(), 3000, roundTrip, 3*mib)); sum > most {
 			t.Errorf("with a round trip of %v, the buffers have grown by %d MiB", roundTrip, sum/mib)
 		}
+	}
+}
+
+// All senders begin at the same moment, so the kernel could enlarge each buffer before any growth is counted.
+func TestSimultaneousBurstsStayWithinTheLimit(t *testing.T) {
+	all := connect(newBudget(), 300, near, 1<<10)
+	for range 8 {
+		for _, s := range all {
+			s.canSend = 3 * mib
+			s.read(1)
+		}
+	}
+	if sum := growthOf(all); sum > 2*limit {
+		t.Errorf("the buffers have grown by %d MiB", sum/mib)
 	}
 }
 
@@ -98,7 +117,7 @@ func TestClosedSocketsLeaveTheirMemoryToOthers(t *testing.T) {
 		s.read(5) // a late read changes nothing
 	}
 	last.read(5)
-	if last.isSlowed() {
+	if last.isSlowed() || last.locked {
 		t.Errorf("alone, the socket is %+v", last)
 	}
 	last.account.Close()

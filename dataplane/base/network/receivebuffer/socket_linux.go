@@ -45,7 +45,8 @@ func (d Descriptor) Size() (bytes int64) {
 func (d Descriptor) Traffic() (perRoundTrip int64, roundTrip time.Duration) {
 	d(func(fd int) {
 		if about, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			perRoundTrip, roundTrip = int64(about.Rcv_space), time.Duration(about.Min_rtt)*time.Microsecond
+			unread, _ := unix.IoctlGetInt(fd, unix.SIOCINQ)
+			perRoundTrip, roundTrip = max(int64(about.Rcv_space), int64(unread)), time.Duration(about.Min_rtt)*time.Microsecond
 		}
 	})
 	return perRoundTrip, roundTrip

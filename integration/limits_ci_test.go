@@ -82,8 +82,9 @@ func objectLimits() []limitCase {
 		{"permission pattern", bounds.MaxPattern, inBody("PUT", "permissions/%2F/u", permission, xs), "32768 bytes", false},
 		{"invalid permission pattern", bounds.MaxPattern, inBody("PUT", "permissions/%2F/u", permission, unclosed), "32768 bytes", true},
 		{"argument values", bounds.MaxArgumentValues - 1, inBody("PUT", "queues/%2F/values", `{"arguments":{"a":%s}}`, zeros), "1024 values", false},
-		{"dead letter key of a queue", bounds.MaxShortName,
-			inBody("PUT", "queues/%2F/letters", `{"arguments":{"x-dead-letter-exchange":"","x-dead-letter-routing-key":"%s"}}`, xs), "255 bytes", false},
+		{"dead letter key of a queue", bounds.MaxShortName, func(n int) (verb, path, body string) { // a second declaration would be inequivalent
+			return "PUT", fmt.Sprintf("queues/%%2F/letters%d", n), `{"arguments":{"x-dead-letter-exchange":"","x-dead-letter-routing-key":"` + xs(n) + `"}}`
+		}, "255 bytes", false},
 		{"dead letter key of a policy", bounds.MaxShortName,
 			inBody("PUT", "policies/%2F/letters", `{"pattern":"^$","definition":{"dead-letter-routing-key":"%s"}}`, xs), "255 bytes", false},
 		{"argument bytes", bounds.MaxArguments - 100, inBody("PUT", "queues/%2F/bytes", `{"arguments":{"a":"%s"}}`, xs), "bytes", false},

@@ -208,6 +208,7 @@ func TestExamplesOfThePages(t *testing.T) {
 
 	e.take("applications/spring.md", 1, 2, 3, 4)   // fragments of an application, which needs Java
 	e.take("migrating/adopt.md", 0, 1, 2, 3, 4, 5) // TestAdoption
+	e.take("applications/testing.md", 0, 1, 2)     // TestFixturesOfTheManual
 	e.take("applications/mqtt.md", 0, 1, 2)        // TestMQTTPage
 	e.take("operating/security.md", 1)             // TestCookieIsReplacedUnderLoad
 	e.take("migrating/by-hand.md", 1)              // output

@@ -289,7 +289,7 @@ func TestNothingIsKeptWhenTheKeyIsZero(t *testing.T) {
 	declareInShop(t, c, "jobs", nil, 2)
 	c.Ctl(1, "delete_queue", "-p", "shop", "jobs")
 	c.Ctl(1, "delete_vhost", "staging")
-	harness.HasAll(t, c.Tool("rabbitmqctl", 1, "undelete", "jobs", "-p", "shop").Stderr, "unless warren.keep_deleted is 0")
+	harness.HasAll(t, c.Tool("rabbitmqctl", 1, "undelete", "jobs", "-p", "shop").Stderr, "because warren.keep_deleted is 0")
 	if list := c.Ctl(1, "list_deleted", "--silent"); strings.TrimSpace(list) != "" {
 		t.Errorf("list_deleted says %q", list)
 	}

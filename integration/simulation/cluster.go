@@ -26,6 +26,7 @@ import (
 	"warren/ctl/server"
 	"warren/ctl/server/launch"
 	"warren/ctl/server/logtail"
+	"warren/dataplane/broker"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/queues/flowlimits"
 	"warren/dataplane/link"
@@ -83,6 +84,9 @@ type Cluster struct {
 	began      time.Time
 	witness    witness
 	situations situations
+	// gaveUpStop says that a node has ended without waiting for its goroutines. A real process takes them along, but here they need time
+	// to end by themselves.
+	gaveUpStop atomic.Bool
 }
 
 // Node is a machine of the cluster and its present process.
@@ -178,6 +182,9 @@ func (c *Cluster) close() {
 	c.client.kill(true)
 	for _, each := range clusters {
 		each.all.Wait()
+		if each.gaveUpStop.Load() {
+			time.Sleep(stopping)
+		}
 	}
 	if c.t.Failed() && recording == nil {
 		c.t.Logf("log of the nodes:\n%s", c.log.text())
@@ -219,6 +226,9 @@ func (n *Node) Start() {
 		r.err = server.Run(ctx, cfg)
 		if r.err != nil && ctx.Err() == nil && r.p.alive() { // a kill comes before its context ends
 			n.c.Note(fmt.Sprintf("%s has ended by itself: %v", n.Name(), r.err))
+		}
+		if errors.Is(r.err, broker.ErrStuck) {
+			n.c.gaveUpStop.Store(true)
 		}
 		r.p.kill(true) // its connections end with it
 	})

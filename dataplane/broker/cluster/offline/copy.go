@@ -118,7 +118,7 @@ func CopyTree(to, from string) error {
 		return errors.Join(err, target.Close())
 	}
 	names, err := source.Readdirnames(0)
-	err = errors.Join(err, os.Mkdir(to, 0o700))
+	err = errors.Join(err, os.MkdirAll(to, 0o700))
 	for _, name := range names {
 		// Skip other programs' entries, which often only root may read, and the test file of a running node, which may vanish.
 		if err == nil && !vfs.IsForeign(name) && name != diskwatch.ProbeFile {

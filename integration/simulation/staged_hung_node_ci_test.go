@@ -36,12 +36,16 @@ func TestStagedHungNodeIsLeftBehindAndReturns(t *testing.T) {
 				release := hung.blockStateMachine()
 				other.beginAChange()
 				time.Sleep(12 * time.Second)
+				if !client.IsClosed() { // the calls below would wait for ever
+					release()
+					t.Fatal("the hung node keeps its client")
+				}
 
 				began := time.Now()
 				other.store("during")
 				c.fill(other, "new", 1)
-				if took := time.Since(began); took > time.Second || !client.IsClosed() {
-					t.Errorf("the other nodes serve after %v more, and the hung node's client is closed: %v", took, client.IsClosed())
+				if took := time.Since(began); took > time.Second {
+					t.Errorf("the other nodes serve after %v more", took)
 				}
 				if _, err := answer(hung, time.Second, admin.Status, admin.None{}); err == nil || !strings.Contains(err.Error(), detector.Hangs) {
 					t.Errorf("the status of the hung node: %v", err)

@@ -10,8 +10,8 @@ import (
 // discard.go).
 
 // lostMessages is the queue's account of all messages that it has ever lost, to damaged disks or to promotions of unsynchronised copies.
-// Each master passes the account on to its mirrors. A position is a message's sequence number in the queue. The embedded shortfall counts
-// the lost messages, and its flag more says that an unknown number of others is lost too.
+// Each master passes the account on to its mirrors. The embedded shortfall counts the lost messages, and its flag more says that an unknown
+// number of others is lost too.
 type lostMessages struct {
 	shortfall
 	// found counts the lost messages that another copy still had, or that a consumer has acknowledged.

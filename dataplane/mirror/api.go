@@ -14,8 +14,7 @@ import (
 // simulation. Its outputs (all kinds but gm.Send and gm.ResetLink) come back through Replica.Output, in order and never from within a call
 // of Ring.
 type Ring interface {
-	// Install hands over the next view, the list of members that are up. Views come in order, each once. A later Broadcast belongs to that
-	// view.
+	// Install hands over the next view. Views come in order, each once. A later Broadcast belongs to that view.
 	Install(v gm.View) error
 	// Broadcast sends payload, which the ring keeps, to all members, and returns the message's number. It fails with gm.ErrWindowFull if a
 	// message of class Bulk does not fit now. A gm.WindowOpen follows then.
@@ -121,7 +120,7 @@ type Assignment struct {
 // Term describes one master's period in office.
 type Term struct {
 	Epoch    uint64
-	FirstSeq uint64 // the first position (sequence number) that this master assigns
+	FirstSeq uint64 // the first position that this master assigns
 	// HandedOver is set if this copy has seen the previous master end its epoch, and so has received all of that master's operations.
 	HandedOver bool
 	// MissedEpochs is set if this copy continues from its disk, and the queue has had masters that the disk knows nothing of.

@@ -20,7 +20,7 @@ type Calendar interface {
 }
 
 // arrivals records when the queue's messages arrived (mirroring.md, Ages). A mark gives the time of arrival for the messages from its
-// position (sequence number) up to the next mark. Every copy notes the times by itself, so they are sent only to a mirror that joins.
+// position up to the next mark. Every copy notes the times by itself, so they are sent only to a mirror that joins.
 type arrivals struct {
 	table   ages.Table
 	stored  ages.Table // the marks as the store has them, by index

@@ -2,8 +2,8 @@ package mirror
 
 import "warren/dataplane/gm"
 
-// This file applies a new version of the queue's record in the cluster's metadata: the view (the members that are up), which members are
-// synchronised, and which is master.
+// This file applies a new version of the queue's record in the cluster's metadata: the view, which members are synchronised, and which is
+// master.
 
 // Assign takes the next state of the queue's record in the metadata. A copy that has been in a view stops for good if the new view lacks
 // it, or has its node as another member.

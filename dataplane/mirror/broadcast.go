@@ -19,8 +19,8 @@ func (r *Replica) broadcastApplied(class gm.Class, payload []byte, n durabilityN
 	return r.castDeferred(deferred{class: class, payload: payload, lsn: r.q.Last(), need: r.durable(n)})
 }
 
-// gatherSmallOp collects small, frequent operations for which nobody waits. For example, each dead letter opens and closes an origin (a source of
-// publishes). They are broadcast as one message before any other broadcast, at the next Flush, or when they reach Limits.GatherBytes.
+// gatherSmallOp collects small, frequent operations for which nobody waits. For example, each dead letter opens and closes an origin. They
+// are broadcast as one message before any other broadcast, at the next Flush, or when they reach Limits.GatherBytes.
 func (r *Replica) gatherSmallOp(payload []byte) error {
 	r.term.gathered = joinOps(r.term.gathered, payload)
 	if !r.limits.NoteReached("GatherBytes", len(r.term.gathered) >= r.limits.GatherBytes) {

@@ -42,7 +42,7 @@ func (r *Replica) sendPosition() error {
 		return err
 	}
 	lines := r.originLines()
-	// The table of origins (publishers) goes in parts. The first part is sent even if the table is empty.
+	// The table of origins goes in parts. The first part is sent even if the table is empty.
 	for first := true; first || len(lines) > 0; first = false {
 		n := len(lines)
 		if r.limits.NoteReached("OriginsPerMessage", n > r.limits.OriginsPerMessage) {

@@ -10,8 +10,8 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// pageSize is how many consecutive positions (sequence numbers of messages) share a page of delivery counts. When a whole backlog fails, a
-// map entry or a disk record for each message would cost several times the size of its data.
+// pageSize is how many consecutive positions share a page of delivery counts. When a whole backlog fails, a map entry or a disk record for
+// each message would cost several times the size of its data.
 const pageSize = 64
 
 // returns holds the delivery count of each message, and the time of its next retry, in queues that count deliveries. Every copy keeps these

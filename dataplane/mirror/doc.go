@@ -3,16 +3,14 @@
 //
 // # Terms
 //
-//   - A copy is one node's [Replica] with its store (Replica.q). The queue process (package queue) serves clients through the master's copy.
-//   - The record is the queue's entry in the cluster's metadata; Replica.assignment is its newest [Assignment]. The view is the list of
-//     members that are up, and the ring (package gm) carries broadcasts among them. The owner is the queue's actor, which drives the
-//     Replica.
+//   - A copy is here one node's [Replica] with its store (Replica.q). The queue process (package queue) serves clients through the master's
+//     copy.
+//   - Replica.assignment is the newest [Assignment] from the queue's record. The owner is the queue's actor, which drives the Replica.
 //   - The stream is the sequence of the master's operations, and a mirror follows the stream while it applies all of them. "A stream" is
 //     something else: the type of queue that keeps its messages as a log (Config.Log).
-//   - An epoch, or term, is one master's time in office. A position (seq) numbers a message in the queue, and grows for ever. The epoch
-//     table says which epoch assigned which positions. Position with a capital is the operation by which a master lets mirrors join.
-//   - An origin is a source of publishes, such as a channel. It numbers its publishes, so that a master recognises a repeat. A ref is the
-//     short number of an origin. The meta is the small state that a copy stores beside its messages (meta.go).
+//   - Positions (seq) grow for ever. The epoch table says which epoch assigned which positions. Position with a capital is the operation by
+//     which a master lets mirrors join.
+//   - A ref is the short number of an origin. The meta is the small state that a copy stores beside its messages (meta.go).
 //   - A joiner is a mirror that the record does not count as synchronised. Its baseline is the position from which it follows the stream. A
 //     copy is unreconciled from when it joins until it has all that the master holds below that baseline.
 //   - A promotion is lossy if the new master was not synchronised. Such a master can usually name the positions that it lacks. If it
@@ -20,16 +18,16 @@
 //   - The account (lostMessages) counts the queue's lost messages, and its flag more says that an unknown number of others is lost too.
 //     Wanted positions are those of lost messages that another copy may still have. A wanted message is owed to a mirror once the master
 //     has it back and the mirror does not.
-//   - A queue is down while no copy is fit to be master. A recovery continues it from the best of the copies whose nodes are up. A copy
-//     that returns after that is late, and may hold confirmed messages that the queue lacks. A copy is outdated if its node has run on
-//     another store since, for example because the disk was set back to a snapshot. A copy is in the reserve if the queue could confirm
-//     nothing after the copy had left, so that the copy holds every confirmed message.
-//   - To set messages aside is to quarantine them on disk, from where the node gives them back, by publishing them again, or an operator
-//     salvages them.
+//   - A recovery continues a queue that is down from the best of the copies whose nodes are up. A copy is outdated if its node has run on
+//     another store since, for example because the disk was set back to a snapshot.
+//   - To set messages aside is to put them in [Quarantine].
 //   - A delivery mark says that a message was delivered. Returns are counts of delivery attempts. A mark without a count stands for one
 //     attempt, except below a position called the doubt line, where marks may be a new master's precaution. A death mark is a special count
 //     that says why a message waits to be dead-lettered. Arrival marks are unrelated, and say when messages came (arrivals.go).
 //   - An LSN numbers a change of the local store. The outbox holds broadcasts for which the ring has no room yet.
+//
+// For the other terms, see [state.Queue] (record, view, ring, epoch, reserve), [state.LateCopy], [warren/dataplane/queue/protocol.Position]
+// and [backingqueue.OriginID] (origin).
 //
 // # Invariants
 //

@@ -15,7 +15,7 @@ import (
 // continued, so when it returns, it quarantines the extra messages instead of deleting them.
 
 // History says how far a copy has followed its queue, so that the best copy can be chosen after an outage (recovery.md, The longest
-// history). Epoch is the newest master's term that the copy knows, and a position is a message's sequence number.
+// history). Epoch is the newest epoch that the copy knows.
 type History struct {
 	Epoch uint64 `msgpack:"e"`
 	Next  uint64 `msgpack:"n"` // the position after the highest that the copy has seen
@@ -77,9 +77,9 @@ func (r *Replica) isLate(parting uint64) bool {
 	return late.Concerns(epoch) || (epoch < late.Epoch && late.Next > 0 && parting == late.Next)
 }
 
-// quarantineDivergedTail quarantines this copy's messages in the ranges, which lie beyond the master's history, if the queue has continued from a disk
-// without comparing it with this copy. It skips the publishes that the master has already accepted or refused, according to lines, its
-// table of origins (publishers). Messages that may have been confirmed are labelled to be given back to the queue.
+// quarantineDivergedTail quarantines this copy's messages in the ranges, which lie beyond the master's history, if the queue has continued
+// from a disk without comparing it with this copy. It skips the publishes that the master has already accepted or refused, according to
+// lines, its table of origins. Messages that may have been confirmed are labelled to be given back to the queue.
 func (r *Replica) quarantineDivergedTail(end []backingqueue.Range, parting uint64, lines []originLine) error {
 	late := r.isLate(parting)
 	if !late && !r.outdated() {

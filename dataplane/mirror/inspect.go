@@ -10,7 +10,7 @@ import (
 )
 
 // This file has the methods by which a backup reads a copy. All but IsComplete also work on a Replica that was made by New and never
-// assigned. A position is a message's sequence number, and an epoch is one master's term.
+// assigned.
 
 // IsComplete reports whether this copy holds the whole queue and receives all that is added to it.
 func (r *Replica) IsComplete() bool {
@@ -46,8 +46,8 @@ func (r *Replica) Attempts(each func(position uint64, count int, due clock.Even)
 func (r *Replica) Gaps() []backingqueue.Range {
 	gaps := slices.Clone(r.q.Lost())
 	switch m := &r.meta; {
-	// Recovery.MayHaveLostMore says that the disk has lost messages at unknown positions. An unreconciled copy has joined a view and has not been
-	// synchronised since, so it may lack anything below its baseline, or anything at all if the baseline is unknown.
+	// Recovery.MayHaveLostMore says that the disk has lost messages at unknown positions. An unreconciled copy may lack anything below its
+	// baseline, or anything at all if the baseline is unknown.
 	case r.cfg.Recovery.MayHaveLostMore, m.unreconciled && !m.baselineKnown:
 		gaps = append(gaps, backingqueue.Range{First: 1, Last: math.MaxUint64 - 1})
 	case m.unreconciled && m.baseline > 1:

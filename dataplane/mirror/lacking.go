@@ -10,8 +10,7 @@ import (
 // mirror is promoted, the listed positions are added to the queue's account of lost messages. They are then "wanted", and the other copies
 // are asked for them (retrieve.go).
 
-// lacking has the positions at which the master holds a message and the mirror does not. All are below the mirror's baseline, the position
-// at which it joined.
+// lacking has the positions at which the master holds a message and the mirror does not. All are below the mirror's baseline.
 type lacking struct {
 	positions []backingqueue.Range
 	// surplus is how many of the positions may stand for no message. For example, a master that holds 1-10 and 21-30 may name them as 1-30,

@@ -39,7 +39,7 @@ type Limits struct {
 	// HeldRanges is how many runs of positions a master may use to tell a joining mirror which messages it holds. Further runs are merged,
 	// with the same consequence as beyond LackingRanges.
 	HeldRanges int
-	// OriginsPerMessage is how many entries of the table of origins (publishers) one ring message carries.
+	// OriginsPerMessage is how many entries of the table of origins one ring message carries.
 	OriginsPerMessage int
 	// CountsPerMessage is how many delivery counts one ring message carries. Counts that are not urgent go in whole
 	// pages, so a message may carry one page of 64 whatever the limit.

@@ -19,8 +19,7 @@ const metaVersion = 1
 // positions is one more.
 const metaFields = 15
 
-// epochStart is one entry of the epoch table. An epoch is one master's term, and that master assigned the positions (sequence numbers of
-// messages) from first on.
+// epochStart is one entry of the epoch table. The master of that epoch assigned the positions from first on.
 type epochStart struct{ epoch, first uint64 }
 
 // floor records the promotion, in epoch, of a copy that could not name the messages that it lacked (mirroring.md, Delta). If the master
@@ -31,8 +30,7 @@ type floor struct {
 	known      bool
 }
 
-// meta is the state that a copy keeps durably beside its messages and its table of origins. An origin is a source of numbered publishes,
-// and a ref is its short number.
+// meta is the state that a copy keeps durably beside its messages and its table of origins.
 type meta struct {
 	epochs []epochStart
 	floor  floor

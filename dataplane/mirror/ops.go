@@ -14,9 +14,8 @@ import (
 )
 
 // This file encodes and decodes the operations that the copies of a queue broadcast on their ring. A payload is a version followed by
-// operations, each a msgpack array of a code and its fields. An origin is one publishing channel, and a ref is the number by which
-// operations name an origin. A position is a message's sequence number, whereas the operation Position tells joining mirrors where the
-// master stands.
+// operations, each a msgpack array of a code and its fields. Operations name an origin by its ref. The operation Position tells joining
+// mirrors where the master stands.
 
 // opsVersion is the first value of every payload on the ring. A later version may append fields to an operation, which older readers skip.
 // A new operation needs a feature flag (design/upgrades.md).
@@ -81,7 +80,7 @@ type op struct {
 	lines   []originLine         // Origins
 }
 
-// originLine is one entry of the table of origins (publishers), as it is sent over the ring.
+// originLine is one entry of the table of origins, as it is sent over the ring.
 type originLine struct {
 	origin  backingqueue.Origin
 	loss    uint64

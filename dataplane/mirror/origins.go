@@ -11,8 +11,8 @@ import (
 // up to which publishes may have been lost, and refused holds the numbers that were nacked. Both keep a repeat of such a publish from being
 // confirmed as a duplicate.
 
-// originTable is the table of origins in memory; the backing queue keeps it durably. An origin is a source of numbered publishes, such as a
-// channel, and a ref is its short number. The table has each origin's latest publish number, so that a master recognises repeats.
+// originTable is the table of origins in memory; the backing queue keeps it durably. The table has each origin's latest publish number, so
+// that a master recognises repeats.
 type originTable struct {
 	byRef map[uint64]*originState
 	byID  map[backingqueue.OriginID]*originState // nil until find needs it, which it does only at a master

@@ -10,11 +10,7 @@ import (
 )
 
 // This file turns a copy that the metadata have named master into the acting master. The copy first waits until no other copy can still
-// act, and until it has all operations of the old master (obstacle). In a Replica, assignment is the queue's newest record in the metadata,
-// q holds the messages, meta is the durable state beside them, and copyState says how far the copy's content can be trusted. stream says
-// which master sends the operations on the ring, and whether that master has ended its epoch. A promotion is lossy if the copy was not
-// synchronised. The queue's account of losses (meta.lost) has the number of lost messages, the positions that the queue wants back from
-// other copies (wanted), and the flag more, which says that an unknown number of other messages is lost too.
+// act, and until it has all operations of the old master (obstacle).
 
 // obstacle is a reason why a copy that the metadata have named master may not act yet.
 type obstacle uint8
@@ -127,8 +123,8 @@ func (r *Replica) closing() bool {
 }
 
 // beginActing begins this copy's term as master. It counts the messages that the promotion has lost, stores the new epoch and broadcasts
-// NewMaster before anything else happens under that epoch. Then it closes the origins (publishers) of nodes that are down, lets new mirrors
-// join, and starts the queue process.
+// NewMaster before anything else happens under that epoch. Then it closes the origins of nodes that are down, lets new mirrors join, and
+// starts the queue process.
 func (r *Replica) beginActing() error {
 	lossy := r.isLossyPromotion()
 	// fresh means that the queue is new.
@@ -188,8 +184,8 @@ func (r *Replica) beginActing() error {
 		}
 	}
 	r.role = Master
-	// joiners are the unsynchronised mirrors that this copy let join in an earlier term. Each keeps its baseline, the position from which
-	// it applies the master's operations, but its synchronisation starts again.
+	// joiners are the unsynchronised mirrors that this copy let join in an earlier term. Each keeps its baseline, but its synchronisation
+	// starts again.
 	for m, j := range r.joiners {
 		r.joiners[m] = joiner{baseline: j.baseline}
 	}

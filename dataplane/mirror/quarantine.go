@@ -2,8 +2,7 @@ package mirror
 
 import "warren/metadata/state"
 
-// To quarantine messages is to take them out of a copy and keep them on disk. These are the reasons. They are stored, and tools act on
-// them, so their wording must not change.
+// These are the reasons for a [Quarantine]. They are stored, and tools act on them, so their wording must not change.
 const (
 	// WhyDiverged means that another copy has continued the queue with a loss, and has given the same positions to other messages.
 	WhyDiverged = "the queue continued from an incomplete copy; these messages may have been confirmed"
@@ -22,7 +21,8 @@ const (
 	WhyDeleted = "the queue does not exist any more"
 )
 
-// Quarantine describes messages that a copy sets aside.
+// Quarantine describes messages that a copy sets aside. To quarantine messages is to take them out of the copy and keep them on the node's
+// disk. From there the node gives them back, by publishing them again, or an operator salvages them.
 type Quarantine struct {
 	Why string
 	// Messages is how many there are.
@@ -33,7 +33,7 @@ type Quarantine struct {
 
 // GiveBackInfo is what a node needs to give quarantined messages back to their queue.
 type GiveBackInfo struct {
-	// Since is the epoch (master's term) with which the queue continued without the messages.
+	// Since is the epoch with which the queue continued without the messages.
 	Since uint64
 	// Epochs says which epoch gave out which of the copy's positions.
 	Epochs []state.Span

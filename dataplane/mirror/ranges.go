@@ -7,8 +7,8 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// This file handles sets of positions (sequence numbers of messages), represented as ascending runs that do not overlap. No function here
-// changes its arguments, except extend and cut.
+// This file handles sets of positions, represented as ascending runs that do not overlap. No function here changes its arguments, except
+// extend and cut.
 
 // extend adds a position that is above all in rs.
 func extend(rs []backingqueue.Range, seq uint64) []backingqueue.Range {

@@ -10,9 +10,8 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// The store's format has only one table of small keyed records, the table of origins (publishers). A copy also keeps consumer statistics,
-// arrival times, lost ("wanted") positions and delivery counts there, in fields that are named for origins. Only this file knows the
-// mapping:
+// The store's format has only one table of small keyed records, the table of origins. A copy also keeps consumer statistics, arrival times,
+// lost ("wanted") positions and delivery counts there, in fields that are named for origins. Only this file knows the mapping:
 //
 //	Ref                Number        ID.Connection  ID.Channel  ID.Node
 //	consumerStatsRef   1 if served   Typical        Longest

@@ -26,7 +26,7 @@ type Replica struct {
 	origin  originTable // each origin's latest publish number, to recognise repeats
 	returns returns     // the messages' delivery counts and retry times
 	safety  safety      // how far consumers may read a stream
-	next    uint64      // the next position (sequence number) to be assigned
+	next    uint64      // the next position to be assigned
 
 	role Role
 	self gm.Member

@@ -13,9 +13,9 @@ import (
 // failover. A delivery is carried if it went to a shovel, a federation link or a migration worker, which counts as no delivery attempt. A
 // queue is frozen while the deletion that one node (frozenBy) has prepared is undecided.
 
-// hello begins a new session with a node, and answers with Welcome. The node then attaches: it reports its origins (sources of publishes),
-// consumers and outstanding deliveries, and these replace the state of its earlier session. So its waiting publishes, unstable Acks and
-// pending calls are dropped, and its consumers are stale until it reports them again.
+// hello begins a new session with a node, and answers with Welcome. The node then attaches: it reports its origins, consumers and
+// outstanding deliveries, and these replace the state of its earlier session. So its waiting publishes, unstable Acks and pending calls are
+// dropped, and its consumers are stale until it reports them again.
 func (p *Process) hello(n *node, h *protocol.Hello) {
 	if h.Session <= n.session {
 		return

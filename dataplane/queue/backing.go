@@ -33,8 +33,7 @@ const (
 )
 
 // Backing is the store of a queue process: the master of a mirrored queue, or the plain backing queue. Messages are addressed by their
-// position in the queue (seq). An origin is a source of numbered publishes, usually a channel. A change is stable when all present copies
-// have it on disk.
+// position in the queue (seq).
 //
 // Only the goroutine that owns the queue process calls a Backing, and the Backing calls Events on the same goroutine. It never calls
 // WindowOpen from within one of these methods. Slices that are passed in belong to the Backing. The reading methods see each change at

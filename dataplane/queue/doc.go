@@ -24,29 +24,21 @@
 // any of its methods; that is why loops check term.active.
 //
 // # Terms
-//   - The owner is the goroutine that drives the Process (package queuehost). A queue has a copy on each of several nodes: one is the
-//     master, and the others are mirrors. The ring (package gm) carries the master's changes to the mirrors, and takes only a limited
-//     amount at a time, its window. A mirror is synchronised if it has all of the master's messages.
-//   - A term is the time in which this node is the queue's master. Its number is the epoch. A new master is gathering until all nodes have
-//     attached, and then serving. Leases are time-limited promises of the other members that no other master acts.
+//   - The owner is the goroutine that drives the Process (package queuehost). The queue's ring (package gm) takes only a limited amount at
+//     a time, its window.
+//   - A new master is gathering until all nodes have attached, and then serving.
 //   - A planned move passes the master's role to a mirror on purpose, for example when a node is drained. Its first step is the handover,
 //     in which the old master waits until the nodes have received all its deliveries.
-//   - The position of a message (seq) is its number in the queue. Positions ascend in the order of publishing.
 //   - A session is one conversation between a node and the master. The node attaches at its beginning: it names its origins, consumers and
 //     outstanding deliveries. A call is a node's request that has a reply, such as a get or a purge.
-//   - An origin is a source of publishes, usually a channel, whose publishes are numbered from 1. The table of origins, which is stored and
-//     replicated, has a line with the latest number of each. A node sends its unconfirmed publishes again in each new session, and the
-//     master recognises such a repeat by the table.
-//   - A change is stable when all copies in the view, the present members of the queue's ring, have it on disk. A barrier is an empty
-//     removal, which becomes stable after all earlier changes. Nodes keep their acknowledgements until those are stable. A node that has to
-//     keep too many is throttled: its consumers get no deliveries.
-//   - The reserve consists of members that have left the view, but hold every confirmed message because the queue could not confirm without
-//     them. Such a member may continue the queue after an outage, and has missed all removals since it left.
+//   - An origin's publishes are numbered from 1. The table of origins, which is stored and replicated, has a line with the latest number of
+//     each. A node sends its unconfirmed publishes again in each new session, and the master recognises such a repeat by the table.
+//   - A barrier is here an empty removal, which becomes stable (see package protocol) after all earlier changes. Nodes keep their
+//     acknowledgements until those are stable. A node that has to keep too many is throttled: its consumers get no deliveries.
+//   - A member of the reserve may continue the queue after an outage, and has missed all removals since it left.
 //   - A message is lost if a disk has damaged it, or if a copy without it was promoted. Another copy may bring it back, either to its old
-//     position or from quarantine. Quarantine is a place on disk for the messages of a returning copy that the queue has continued without;
-//     the node publishes those again.
-//   - A letter is a dead letter on its way from its source queue to its target queues. Each letter is an origin of its own. A death mark is
-//     a stored reason why a message has died.
+//     position or from quarantine.
+//   - A death mark is a stored reason why a message has died.
 //   - A return gives a delivered message back to the queue. An attempt is a delivery that counts towards the delivery limit. A delivery to
 //     a shovel, a federation link or a migration worker is carried, and is no attempt.
 //   - A delivery mark is the stored flag that a message was delivered, which clients see as redelivered. The doubt line is the position
@@ -54,9 +46,11 @@
 //     the ID of an origin.
 //   - A message is lent while an operator moves or deletes it.
 //   - A restore fills the queue from a backup, and an adoption from another cluster. In a switch of sites, a standby cluster takes over
-//     from the primary one by restoring its last backup. Meanwhile both clusters are under a seal: they close their client connections and
-//     admit no new ones. A hold keeps a queue from expiring during a restore, an adoption or a seal (see [Held]).
-//   - Times (clock.Even) are milliseconds on the cluster's shared clock, which never jumps. 0 stands for no time.
+//     from the primary one by restoring its last backup. Meanwhile both clusters are under a seal. A hold ([Held]) protects a queue during
+//     all three.
+// For the other terms, see [Letter], [protocol.Position], [backingqueue.OriginID] (origin), [clock.Even] (times),
+// [warren/metadata/state.Queue] (view, ring, epoch and term, reserve), [warren/metadata/state.Seal], [warren/metadata/detector.Detector]
+// (lease) and [warren/dataplane/mirror.Quarantine].
 //
 // # Parts
 //

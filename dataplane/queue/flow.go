@@ -33,10 +33,10 @@ type Limits struct {
 	// publishes still share frames and commits.
 	PacedPublishes int
 
-	// Flush is the call by which the owner, the code that drives the queue process, has the process do its pending work. The work of one
-	// Flush is limited, so that the owner can see to other events. FlushDeliveries counts deliveries, FlushDiscards the messages that
-	// become dead letters, FlushRetries the retries that become ready, FlushReads the messages that a new master reads to sort them, and
-	// FlushRetention the messages that a stream removes.
+	// Flush is the call by which the owner has the process do its pending work. The work of one Flush is limited, so that the owner can see
+	// to other events. FlushDeliveries counts deliveries, FlushDiscards the messages that become dead letters, FlushRetries the retries
+	// that become ready, FlushReads the messages that a new master reads to sort them, and FlushRetention the messages that a stream
+	// removes.
 	FlushDeliveries, FlushDiscards, FlushRetries, FlushReads, FlushRetention int
 	// CallDelay is for how many Flushes the calls, which are requests that await the master's answer, wait while consumers take a long
 	// backlog.

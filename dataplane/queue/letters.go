@@ -10,17 +10,18 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// This file sends dead letters ("letters" for short). A message dies when it is rejected, expires, or exceeds a limit. If the queue has a
-// dead letter exchange, the message stays stored, neither ready nor outstanding, until its Letter is stable (on disk) in all target queues.
-// Then it is removed, and once the removal is stable too, the targets may forget the letter's origin. After a failover of either side, the
-// letter or the death is repeated. The targets recognise a repeat by its origin, so nothing is lost or duplicated (mirroring.md, Origins).
+// This file sends dead letters. A message dies when it is rejected, expires, or exceeds a limit. If the queue has a dead letter exchange,
+// the message stays stored, neither ready nor outstanding, until its Letter is stable (on disk) in all target queues. Then it is removed,
+// and once the removal is stable too, the targets may forget the letter's origin. After a failover of either side, the letter or the death
+// is repeated. The targets recognise a repeat by its origin, so nothing is lost or duplicated (mirroring.md, Origins).
 //
 // Only a limited window of letters is in flight. A sent letter that has to wait for its target is parked: it leaves the window, so that
 // letters for other targets can be sent. Further dead messages wait apart from the ready ones, so that a target that is down delays no
 // consumer. When very many wait, further ones get no record in memory (letters_overflow.go), and publishers that would push messages out
 // have to wait. A letter that waits for long gets a death mark, which stores its reason on all copies (letters_marks.go).
 
-// Letter is a message that died and is to be published to the dead letter exchange.
+// Letter is a dead letter on its way from its source queue to its target queues: a message that died and is to be published to the dead
+// letter exchange. Each letter is an origin of its own.
 type Letter struct {
 	Position        protocol.Position
 	MaybeSentBefore bool // an earlier master may have sent it

@@ -6,8 +6,7 @@ import (
 )
 
 // node is the master's end of its session with one node: the requests that the node has sent, and the answers on their way to it. A session
-// begins with the node's Hello. The node then attaches, which means that it reports its origins (sources of publishes), consumers and
-// outstanding deliveries.
+// begins with the node's Hello. The node then attaches, which means that it reports its origins, consumers and outstanding deliveries.
 type node struct {
 	*term
 	id       protocol.NodeID

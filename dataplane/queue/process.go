@@ -75,8 +75,8 @@ type Output struct {
 }
 
 // Process is the state machine of a queue's master. It handles the nodes' publishes, acknowledgements and calls, and delivers to their
-// consumers. All methods are called by one goroutine, its owner. A term is one period in which this node is the master. At the start of a
-// term every node attaches: it reports its consumers and outstanding deliveries.
+// consumers. All methods are called by one goroutine, its owner. At the start of a term every node attaches: it reports its consumers and
+// outstanding deliveries.
 type Process struct {
 	term
 	kind      kind      // what differs between plain queues, tables, streams and delay queues

@@ -10,11 +10,11 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// This file fills a queue from a backup. A restore publishes under an origin (a source of numbered publishes) of its own, which belongs to
-// no node and so survives every crash. The origin's latest number is stored and replicated together with the messages, and therefore says
-// exactly how far the restore has come (backup.md, Restore). A run is one execution of the restore tool, and keeps its number when it is
-// resumed. A restore is open in a queue from Begin until End. Meanwhile the queue counts what becomes of the restored messages
-// (restore_counts.go), and may hold their dead letters back until the target queues are restored too (restore_letters.go).
+// This file fills a queue from a backup. A restore publishes under an origin of its own, which belongs to no node and so survives every
+// crash. The origin's latest number is stored and replicated together with the messages, and therefore says exactly how far the restore has
+// come (backup.md, Restore). A run is one execution of the restore tool, and keeps its number when it is resumed. A restore is open in a
+// queue from Begin until End. Meanwhile the queue counts what becomes of the restored messages (restore_counts.go), and may hold their dead
+// letters back until the target queues are restored too (restore_letters.go).
 
 // RestoreOrigin is the origin under which a run of a restore publishes the messages of the backed-up queue source.
 func RestoreOrigin(run, source uint64) backingqueue.OriginID {

@@ -9,9 +9,9 @@ import (
 )
 
 // While a restore from a backup is open, the queue counts how many of the restored messages consumers take, and how many its own rules
-// drop. Each count is stored as the publish number of an extra entry in the table of origins (the sources of publishes), so it is
-// replicated in order with the removals. A message that is neither in the queue nor counted in this way was purged or lost (backup.md, The
-// account). The restore tool compares the counts with the backup, and fills the queue again if messages are missing.
+// drop. Each count is stored as the publish number of an extra entry in the table of origins, so it is replicated in order with the
+// removals. A message that is neither in the queue nor counted in this way was purged or lost (backup.md, The account). The restore tool
+// compares the counts with the backup, and fills the queue again if messages are missing.
 
 // OriginIndex is an optional interface of a Backing, by which a restore finds its own messages.
 type OriginIndex interface {

@@ -9,9 +9,9 @@ import (
 // messages that were unacknowledged there are all ready here. This file keeps a queue that drops its head from destroying the excess on
 // arrival.
 
-// adoptionExemption records that messages which were adopted from another cluster may exceed the queue's length limits, until those limits change or
-// anybody else publishes. Until then, the origin (the publisher) of those messages is pinned in the replicated table of origins, so that
-// each new master finds it there and continues the exemption.
+// adoptionExemption records that messages which were adopted from another cluster may exceed the queue's length limits, until those limits
+// change or anybody else publishes. Until then, the origin of those messages is pinned in the replicated table of origins, so that each new
+// master finds it there and continues the exemption.
 type adoptionExemption struct {
 	origin *backingqueue.OriginID // the pinned origin, or nil if no message is exempt
 	limits limits

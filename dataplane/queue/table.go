@@ -19,8 +19,7 @@ import (
 // Tables).
 //
 // Tables hold MQTT's retained messages and sessions. A held row is a message that is to be published later, such as an MQTT will. Releasing
-// it forwards it to its target queues as a "letter", by the mechanism of dead letters. A message is spent once no master needs it to
-// rebuild the rows, and is then removed.
+// it forwards it to its target queues as a [Letter]. A message is spent once no master needs it to rebuild the rows, and is then removed.
 
 // KeyDecoder decodes the key and the change from a message of a table.
 type KeyDecoder interface {

@@ -95,7 +95,8 @@ type Config struct {
 	Logger    *slog.Logger
 }
 
-// Detector is one node's failure detector. Its methods may be called from any goroutine.
+// Detector is one node's failure detector. It also grants and holds leases. A lease is one node's promise to another not to take over that
+// node's queues for a few seconds (docs/design/metadata.md, Never two masters). Its methods may be called from any goroutine.
 type Detector struct {
 	cfg       Config
 	log       *slog.Logger

@@ -8,9 +8,8 @@ import (
 )
 
 // This file keeps a queue's members in line with its policy, and stores the changed record. Records are immutable, so changes are made to
-// an unpublished clone, which publish then stores. A stand-in is a mirror in place of a member that is away (Replaces). A Leaving mirror is
-// removed once enough others are synchronised, a Temporary one is beyond what the policy asks for, and one with AutoSync gets the backlog
-// without an operator's request. The feature flags keep the rules of older releases until all nodes can apply the new ones.
+// an unpublished clone, which publish then stores. The feature flags keep the rules of older releases until all nodes can apply the new
+// ones.
 
 // placementRule returns the queue's mirroring policy in the form that package placement takes.
 func (q *Queue) placementRule() placement.Rule {

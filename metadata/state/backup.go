@@ -1,7 +1,7 @@
 package state
 
 // FeatureBackup is the feature flag for restoring backups. A restore needs it because a queue records the restore's progress in its table
-// of origins (the sources of its publishes).
+// of origins.
 const FeatureBackup = "warren_backup"
 
 // restoreGroupSize gives a quorum queue or stream that is being restored from a backup the number of members that it had in the original

@@ -8,8 +8,8 @@ const numBeginEra = 210
 // a clock is set (docs/design/time.md). Messages store only even times, so that setting a clock makes nothing expire early. To show such a
 // time as a date, every node needs the same offset.
 //
-// An era is a period in which one offset applies, and the calendar is the list of eras. The leader proposes a new era when the nodes'
-// clocks have moved. This one begins at From, and Offset is real time minus even time, in milliseconds.
+// The leader proposes a new [clock.Era] when the nodes' clocks have moved. This era begins at From, and Offset is real time minus even
+// time, in milliseconds.
 type BeginEra struct {
 	From   clock.Even `msgpack:"f"`
 	Offset int64      `msgpack:"o"`

@@ -2,7 +2,7 @@ package state
 
 // Command is one change of the replicated metadata. It is proposed to Raft, and State.Apply executes it on every node. Only this package
 // defines commands. A Code in a command's comment is a refusal that the command can get, and a feature flag in brackets is the flag that a
-// field or command needs. The package comment defines the terms.
+// field or command needs. The package comment lists the terms.
 type Command interface{ number() uint16 }
 
 // These numbers identify the commands in the Raft log. They are assigned by hand, and are never changed or reused.

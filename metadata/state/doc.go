@@ -23,23 +23,18 @@
 //
 // # Terms
 //
-//   - An incarnation is one life of a node; a [NodeIncarnation] names a node with its incarnation. To close an incarnation is to declare it down.
-//     It is fenced if its process has ended for certain.
-//   - A [Member] is a node that has a copy of a queue, or is to get one. The view is the members that are up, which form the queue's ring.
-//     The epoch counts the queue's masters. A member is synchronised if its copy has all of the master's messages.
-//   - A queue without a master is down. A member vouches for such a queue if its copy holds all that was confirmed
-//     (Queue.LastSynchronised). To revive the queue is to name a master again. That master acts when it takes its first operation.
-//   - The promotion table (placement.Promote) chooses the oldest synchronised member, or an unsynchronised one if the policy accepts a loss.
-//   - A member is away while its node is down, and joining while its node is up but the member is not in the view. A stand-in is a mirror
-//     that replaces a member which is away. The reserve are members that have left the view of a queue which cannot confirm without them,
-//     and so still hold all that was confirmed.
-//   - A [Match] names the policy and the operator policy of an object, and a [Plan] lists the matches that a change of policies alters.
-//     The effective policy is the merged definition of both, with the mirroring keys that the queue's type implies.
-//   - A holder is a member whose copy may have confirmed messages that its queue lacks. To quarantine messages is to move them out of a
-//     queue's copy and keep them on the node's disk, so that they can be published again.
-//   - A witness is a node that votes in Raft and carries no queues. To forget a node is to remove it from the cluster for good.
-//   - A [Seal] keeps a cluster from serving clients while another site serves them.
-//   - A [Tombstone] holds the records of a deleted queue or virtual host for as long as the deletion can be undone.
-//   - A holding queue is the broker's own queue of an exchange that stores messages. A job is the work that a parameter asks for, such as
-//     a shovel, and its runner is the node that does that work.
+// These terms are defined where they are declared: incarnation ([NodeIncarnation]), witness ([Node.Witness]), a queue's record ([Queue]),
+// copy, master and mirror ([Member]), away and joining ([MemberState]), view and ring ([Queue.View]), epoch and term ([Queue.Epoch]),
+// synchronised ([Member.Synchronised]), stand-in ([Member.Replaces]), holder ([Member.Holder]), to vouch ([Queue.Vouches]), reserve
+// ([Queue.Reserve]), [LateCopy], table ([IsTable]), [Seal] and [Tombstone]. The others are:
+//
+//   - To close an incarnation is to declare it down. It is fenced if its process has ended for certain. To forget a node is to remove it
+//     from the cluster for good.
+//   - A queue without a master is down. To revive the queue is to name a master again. That master acts when it takes its first operation.
+//   - The promotion table (placement.Promote) chooses the oldest synchronised member, or an unsynchronised one if the policy accepts a
+//     loss.
+//   - A [Match] names the policy and the operator policy of an object, and a [Plan] lists the matches that a change of policies alters. The
+//     effective policy is the merged definition of both, with the mirroring keys that the queue's type implies.
+//   - A holding queue is the broker's own queue of an exchange that stores messages. A job is the work that a parameter asks for, such as a
+//     shovel, and its runner is the node that does that work.
 package state

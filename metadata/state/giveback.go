@@ -93,8 +93,8 @@ func (*NotePurge) number() uint16 { return numNotePurge }
 func (*GiveBack) number() uint16  { return numGiveBack }
 
 // MayGetMessagesBack reports whether a copy outside the view may hold messages that could return to the queue, so that a purge must be
-// recorded. Such a copy is a member that was once in the view and is not up, or a late copy, which was absent when the queue was revived
-// from disk. After a loss (LastLossEpoch) the result stays true for good, since the messages may be on a volume that no node has mounted.
+// recorded. Such a copy is a member that was once in the view and is not up, or a [LateCopy]. After a loss (LastLossEpoch) the result stays
+// true for good, since the messages may be on a volume that no node has mounted.
 func (q *Queue) MayGetMessagesBack() bool {
 	absent := slices.ContainsFunc(q.Members, func(m Member) bool { return m.JoinIndex > 0 && m.State != MemberUp })
 	return q.Durable && (absent || q.LastLossEpoch > 0 || len(q.LateCopies) > 0 || q.LateMessages() > 0)

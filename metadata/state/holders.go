@@ -2,9 +2,9 @@ package state
 
 import "slices"
 
-// A holder is a member whose copy may hold confirmed messages that its queue lacks (docs/design/recovery.md, Messages that return). For
-// example, a master fails and an unsynchronised mirror is promoted, so that only the old master's disk has the older messages. Placement
-// deletes no holder. A holder becomes an ordinary member when it is synchronised, because the master has fetched its messages by then.
+// This file keeps track of holders ([Member.Holder]; docs/design/recovery.md, Messages that return). For example, a master fails and an
+// unsynchronised mirror is promoted, so that only the old master's disk has the older messages. Placement deletes no holder. A holder
+// becomes an ordinary member when it is synchronised, because the master has fetched its messages by then.
 
 // numReadmitCopy is the number of ReadmitCopy; see command.go.
 const numReadmitCopy = 251

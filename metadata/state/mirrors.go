@@ -73,8 +73,7 @@ func (s *State) mirrorSynchronised(index uint64, c *MirrorSynchronised) Result {
 }
 
 // mirrorUnsynchronised handles a member's report that its copy is incomplete. The effect depends on whether the queue is down and on
-// whether the member is the master; see MirrorUnsynchronised. A member vouches for a queue if it is in LastSynchronised, the members that
-// had every confirmed message when the queue went down.
+// whether the member is the master; see MirrorUnsynchronised.
 func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Result {
 	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {

@@ -10,8 +10,8 @@ import (
 // This file applies NodeUp and NodesDown, and works out their effects on every queue. Each change is made on a clone of the queue's record.
 // assign then adds and drops members as the policy asks, and publish stores the clone.
 
-// nodeUp records a new incarnation (life) of a node, after declaring the previous one down if it still counts as up. The node's copies
-// begin to rejoin their queues, and queues that are down may be revived.
+// nodeUp records a new incarnation of a node, after declaring the previous one down if it still counts as up. The node's copies begin to
+// rejoin their queues, and queues that are down may be revived.
 func (s *State) nodeUp(index uint64, c *NodeUp) Result {
 	old, known := tableGet(&s.nodes, c.Node)
 	if known && c.Incarnation <= old.Incarnation {

@@ -8,8 +8,8 @@ import (
 // This file has the conditions under which old Raft logs replay correctly. A log must produce the same state as under the release that
 // wrote it. A data directory of any release may still hold entries of the first release, since a snapshot is made only every few thousand
 // entries. So a rule that a feature flag introduced applies only from the entry that enabled the flag, even if the flag is now part of the
-// floor (the flags that every supported release has). Each method below reports whether one such rule, which its comment states, applies
-// yet. In a cluster that serves clients, all of them do.
+// floor. Each method below reports whether one such rule, which its comment states, applies yet. In a cluster that serves clients, all of
+// them do.
 
 // remembersRefusals: a repeated copy of a refused request is refused again.
 func (s *State) remembersRefusals() bool { return s.FeatureEnabled(FeatureRelease3) }

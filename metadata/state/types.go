@@ -177,7 +177,7 @@ type Owner struct {
 	Connection  uint64 `msgpack:"c"`
 }
 
-// MemberState says whether a member is in its queue's view, which is the list of the members that form the ring at present.
+// MemberState says whether a member is in its queue's view ([Queue.View]).
 type MemberState uint8
 
 const (
@@ -203,7 +203,8 @@ func (s MemberState) String() string {
 	return "unknown"
 }
 
-// Member is a node that has a copy of a queue, or is to get one.
+// Member is a node that has a copy of a queue, or is to get one. One copy is the master, which serves the clients. The others are mirrors,
+// which apply the master's changes.
 type Member struct {
 	Node        string `msgpack:"n"`
 	Incarnation uint64 `msgpack:"i"`
@@ -212,7 +213,7 @@ type Member struct {
 	// Synchronised means that the copy has all of the master's messages. It is true only for a member that is up.
 	Synchronised bool        `msgpack:"y"`
 	State        MemberState `msgpack:"s"`
-	// Replaces names the away member that this one stands in for (ReplaceMirror).
+	// Replaces is set for a stand-in, a mirror in place of a member that is away, and names that member (ReplaceMirror).
 	Replaces string `msgpack:"r"`
 	// AutoSync means that the member has once been synchronised, or for another reason is filled with the backlog without an operator's
 	// request (filling.go). Before FeatureRelease8 only stand-ins have this flag, which lets them keep their places.
@@ -220,8 +221,8 @@ type Member struct {
 	// Temporary (FeatureRelease8): the member is a copy beyond those that the policy asks for. It is not filled with the backlog,
 	// and it leaves when the other members are synchronised (standin.go).
 	Temporary bool `msgpack:"tm,omitempty"`
-	// Holder (FeatureRelease8): the copy may hold confirmed messages that its queue lacks. It keeps its place until it is
-	// synchronised, since the master has fetched those messages by then (holders.go).
+	// Holder (FeatureRelease8) marks a holder: a member whose copy may hold confirmed messages that its queue lacks. It keeps its place
+	// until it is synchronised, since the master has fetched those messages by then (holders.go).
 	Holder bool `msgpack:"h,omitempty"`
 	// LeftIndex (FeatureRelease8) is the Raft index at which the member left the view; 0: it is in the view, or that is not known.
 	LeftIndex uint64 `msgpack:"lf,omitempty"`
@@ -229,7 +230,8 @@ type Member struct {
 	Leaving bool `msgpack:"l,omitempty"`
 }
 
-// NodeIncarnation identifies one incarnation (life) of a node.
+// NodeIncarnation identifies one incarnation of a node. An incarnation is one life of the node as a member of its cluster, from its start
+// until it stops or is declared down. Its number grows with each new one.
 type NodeIncarnation struct {
 	Node        string `msgpack:"n"`
 	Incarnation uint64 `msgpack:"i"`
@@ -254,7 +256,7 @@ func (s QueueStatus) String() string {
 	return "running"
 }
 
-// Queue is a queue and its replication. Immutable.
+// Queue is the record of a queue: its entry in the metadata, with its declaration and the state of its replication. Immutable.
 type Queue struct {
 	// ID is the Raft index of the entry that created it. No other queue ever gets it, but a deleted queue may return with it (Undeletions).
 	ID              uint64     `msgpack:"id"`
@@ -279,15 +281,15 @@ type Queue struct {
 	Status QueueStatus `msgpack:"s"`
 	// Master is the node of the master, or of the last master if the queue is down.
 	Master string `msgpack:"m"`
-	// Epoch is the master's term: raised whenever a master is named.
+	// Epoch numbers the master's term, which is one master's time in office. It is raised whenever a master is named.
 	Epoch uint64 `msgpack:"ep"`
 	// ViewVersion is the Raft index of the entry that last changed which members are up, or that made the queue durable.
 	ViewVersion uint64 `msgpack:"vv"`
 	// Members lists first the members that are up, oldest first (by JoinIndex, then in the order of orderByZone), and then the other
 	// members by node name.
 	Members []Member `msgpack:"mb"`
-	// LastSynchronised lists the members that may recover the queue from their own disks; they are said to vouch for it. It is set when the
-	// queue goes down, and kept after RecoverQueue until the revived master acts (MasterActing).
+	// LastSynchronised lists the members that may recover the queue from their own disks (see [Queue.Vouches]). It is set when the queue
+	// goes down, and kept after RecoverQueue until the revived master acts (MasterActing).
 	LastSynchronised []NodeIncarnation `msgpack:"ls"`
 	// Unwritten lists the incarnations that have reported that their copies were never written. Written means that a damaged copy has
 	// reported that it has messages. Both apply only while the queue is down, and are cleared when it runs again.
@@ -360,7 +362,8 @@ type ViewMember struct {
 	JoinIndex   uint64
 }
 
-// View is the group's view in age order: the members that are up. The slice is the caller's.
+// View returns the queue's view: the members that are up, oldest first. In this order they form the queue's ring, which carries the
+// master's changes from each member to the next. The slice is the caller's.
 func (q *Queue) View() []ViewMember {
 	var v []ViewMember
 	for _, m := range q.Members {

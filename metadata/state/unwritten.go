@@ -7,8 +7,8 @@ import "slices"
 // cannot tell which is the case. So it ranks behind every other copy in LastSynchronised. It stays in that list, because all of those
 // copies may turn out to be lost.
 
-// Vouches reports whether the node's copy holds every message that the queue, which is down, has confirmed. A copy that was never written
-// vouches only if all other copies in LastSynchronised were never written either.
+// Vouches reports whether the node's copy vouches for the queue, which is down: the copy holds every message that the queue has confirmed.
+// A copy that was never written vouches only if all other copies in LastSynchronised were never written either.
 func (q *Queue) Vouches(node string) bool {
 	return hasPlace(q.LastSynchronised, node) && (!q.IsUnwritten(node) || q.OthersUnwritten(node))
 }

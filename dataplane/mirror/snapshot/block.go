@@ -27,8 +27,7 @@ const (
 	recordOverhead = 16
 )
 
-// Block is the unit in which a backup reads and stores messages. It holds messages of one queue and one epoch (master's term), by ascending
-// position (sequence number).
+// Block is the unit in which a backup reads and stores messages. It holds messages of one queue and one epoch, by ascending position.
 type Block struct {
 	Epoch     uint64 `msgpack:"epoch"`
 	Positions Set    `msgpack:"positions"`

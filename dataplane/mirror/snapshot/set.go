@@ -12,8 +12,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Set is a set of positions (sequence numbers of messages), as ascending runs like those of the store. Runs neither touch nor overlap. Only
-// Add changes a set.
+// Set is a set of positions, as ascending runs like those of the store. Runs neither touch nor overlap. Only Add changes a set.
 type Set []backingqueue.Range
 
 // MaxPosition is the highest position that a Set can hold.

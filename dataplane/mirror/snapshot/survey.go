@@ -11,8 +11,7 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Survey lists, for a backup, the messages that a copy of a queue holds at one moment. Messages are named by their positions (sequence
-// numbers).
+// Survey lists, for a backup, the messages that a copy of a queue holds at one moment. Messages are named by their positions.
 type Survey struct {
 	Queue uint64 `msgpack:"queue"`
 	// Fault is why the copy cannot be read; the other fields are empty then.
@@ -107,8 +106,8 @@ func (d *RetryTimes) UnmarshalBinary(b []byte) error {
 	return nil
 }
 
-// Epochs is a copy's epoch table: pairs of an epoch (a master's term) and the first position that it assigned, oldest first. A position
-// names the same message on two copies, or at two times, only if the same epoch assigned it.
+// Epochs is a copy's epoch table: pairs of an epoch and the first position that it assigned, oldest first. A position names the same
+// message on two copies, or at two times, only if the same epoch assigned it.
 type Epochs [][2]uint64
 
 // EpochsOf returns the table of a copy.

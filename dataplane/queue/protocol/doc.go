@@ -1,8 +1,8 @@
 // Package protocol defines and encodes the messages between the master of a queue and the nodes whose clients use the
 // queue. The master's side is dataplane/queue, and the nodes' side is dataplane/origin.
 //
-// An epoch numbers the term of one master. An origin is a source of numbered publishes, usually a channel. A change is
-// stable when the queue's copies have it on disk. Credit is how much a sender may send before it has to wait.
+// A change is stable when all copies in the queue's view have it on disk. Credit is how much a sender may send before it has to wait. For
+// epochs and origins, see [warren/metadata/state.Queue.Epoch] and [backingqueue.OriginID].
 //
 // A node and a master talk in sessions. The node opens one with Hello and a number that grows with each attempt; the
 // master answers Welcome, and from then on every message of both directions carries the master's epoch and the session,

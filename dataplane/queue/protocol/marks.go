@@ -2,9 +2,9 @@ package protocol
 
 import "slices"
 
-// An origin is a source of publishes, usually a channel. The highest eight bits of its channel number (backingqueue.OriginID) are flags
-// that identify the broker's own origins. The flags are stored, so each must keep its meaning, and there is no room for a ninth. The origin
-// of a dead letter has no flags, because its channel number holds a position in a queue.
+// The highest eight bits of an origin's channel number (backingqueue.OriginID) are flags that identify the broker's own origins. The flags
+// are stored, so each must keep its meaning, and there is no room for a ninth. The origin of a dead letter has no flags, because its
+// channel number holds a position in a queue.
 const (
 	// AdoptMark flags messages that were in this queue in another cluster. They are accepted regardless of the queue's limits.
 	AdoptMark = 1 << 63

@@ -23,8 +23,8 @@ type NodeID struct {
 	Incarnation uint64
 }
 
-// Position identifies a message in its queue: the epoch (term) of the master that accepted it, and its sequence number. Two epochs may have
-// used the same sequence number.
+// Position identifies a message in its queue: the epoch of the master that accepted it, and its sequence number. Two epochs may have used
+// the same sequence number. Where the epoch is clear, "position" means the sequence number alone, which ascends in the order of publishing.
 type Position struct{ Epoch, Seq uint64 }
 
 // Kind names a message on the wire; the numbers are never reused.
@@ -78,9 +78,8 @@ func Size(m *message.Message) int64 {
 // another.
 type Hello struct{ Header }
 
-// Attach reports the node's origins, consumers and unacknowledged deliveries (node to master). An origin is a source of numbered publishes,
-// usually a channel. Origins may come at any time in a session, before the first Publish that names them. The other lists may come only
-// until Last.
+// Attach reports the node's origins, consumers and unacknowledged deliveries (node to master). Origins may come at any time in a session,
+// before the first Publish that names them. The other lists may come only until Last.
 type Attach struct {
 	Header
 	Origins     []AttachOrigin

@@ -20,8 +20,8 @@ const (
 	contentOverhead = 256 // bytes counted towards StepBytes for each Content, besides its data
 )
 
-// SearchBound, the search's horizon, limits a search to the messages that the queue had when the search began: those at positions (sequence
-// numbers) below End that the master of Epoch, or an earlier one, assigned.
+// SearchBound, the search's horizon, limits a search to the messages that the queue had when the search began: those at positions below End
+// that the master of Epoch, or an earlier one, assigned.
 type SearchBound struct {
 	Queue    uint64     `msgpack:"q"`
 	End      uint64     `msgpack:"e"`

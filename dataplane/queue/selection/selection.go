@@ -27,8 +27,8 @@ const (
 	longestText = 4096
 )
 
-// ID identifies one message for ever. A queue's number is never reused, and a position (Seq) only in another epoch (master's term).
-// Operators see the queue's number with the cluster's ClusterTag added.
+// ID identifies one message for ever. A queue's number is never reused, and a position (Seq) only in another epoch. Operators see the
+// queue's number with the cluster's ClusterTag added.
 type ID struct {
 	Queue uint64 `msgpack:"q"`
 	Epoch uint64 `msgpack:"e"`

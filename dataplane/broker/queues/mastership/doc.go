@@ -8,12 +8,9 @@
 //
 // # Terms
 //
-// The record is a queue's entry in the metadata, and the view is the list of its members that are up. The ring carries the master's
-// numbered operations from member to member. A copy vouches for a queue that is down if the record counts on it to have every confirmed
-// message. The reserve are members that left while the queue had too few copies to confirm, and so still have every confirmed message. A
-// lease is a node's promise not to take over another node's queues for a few seconds. An epoch, or term, is one master's time in office. An
-// incarnation is one life of a node, until it stops or is declared down. A probe is a small frame that a node answers at once with an
-// [Echo], and a padded probe measures the rate of a link. A witness is another synchronised mirror that is asked whether a node is silent.
+// A probe is a small frame that a node answers at once with an [Echo], and a padded probe measures the rate of a link. A witness is here
+// another synchronised mirror that is asked whether a node is silent. For the other terms, see [state.Queue] (record, view, epoch,
+// reserve), [state.Queue.Vouches], [state.NodeIncarnation] and [warren/metadata/detector.Detector] (lease).
 //
 // # May this copy act as master now?
 //

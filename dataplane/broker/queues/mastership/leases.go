@@ -16,9 +16,8 @@ var (
 	ErrNoLease    = errors.New("the joining node has not granted a lease yet")
 )
 
-// Leases tracks which nodes' leases the master of a queue needs in order to act. A lease is a node's promise not to take over the queue for
-// the next few seconds. The master needs those of the other members of its view (the members that are up), and of mirrors that it has
-// admitted. An admitted mirror may be in the view already, whether or not this node has heard of it.
+// Leases tracks which nodes' leases the master of a queue needs in order to act. The master needs the leases of the other members of its
+// view, and of mirrors that it has admitted. An admitted mirror may be in the view already, whether or not this node has heard of it.
 type Leases struct {
 	self     string
 	view     []protocol.NodeID

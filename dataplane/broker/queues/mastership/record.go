@@ -8,7 +8,7 @@ import (
 	"warren/metadata/state"
 )
 
-// This file interprets a queue's record, its entry in the metadata, for the copy of the queue on this node.
+// This file interprets a queue's record for the copy of the queue on this node.
 
 // InSync says whether as many members are synchronised as a confirm of q needs.
 func InSync(q *state.Queue) bool { return q.MinCopies() <= 1 || q.HasMinCopies() }

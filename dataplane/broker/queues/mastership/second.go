@@ -12,7 +12,7 @@ import (
 // have left the view: it holds confirms back while a mirror may still come, and otherwise confirms with one copy rather than block its
 // publishers for ever.
 
-// Remedy is what a master does about a confirm that waits for a second copy. A stand-in is a new mirror in place of one that is away.
+// Remedy is what a master does about a confirm that waits for a second copy.
 type Remedy uint8
 
 const (

@@ -164,7 +164,7 @@ type Role uint8
 const (
 	// Idle means that the copy is not in a view yet.
 	Idle Role = iota
-	Slave
+	Mirror
 	// Promoting means that the copy was named master, but does not act yet. It waits for the last messages of departed members, for leases
 	// to expire, for the old master's MasterEnds, or for a commit.
 	Promoting

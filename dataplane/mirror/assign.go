@@ -148,7 +148,7 @@ func (r *Replica) reconcileWithRecord() {
 	}
 }
 
-// updateRole sets the role by the new record: Promoting if the record names this copy master of a new epoch, and Slave if it names another
+// updateRole sets the role by the new record: Promoting if the record names this copy master of a new epoch, and Mirror if it names another
 // copy or none. If the previous master is still in the view, this is a planned move, and this copy must wait for that master's last
 // operation, MasterEnds.
 func (r *Replica) updateRole(prev Assignment) {
@@ -163,14 +163,14 @@ func (r *Replica) updateRole(prev Assignment) {
 		}
 	}
 	if r.assignment.Status != Running || r.assignment.Master != r.self {
-		if r.role != Slave {
+		if r.role != Mirror {
 			r.depose()
 		}
-		r.role = Slave
+		r.role = Mirror
 		return
 	}
 	switch {
-	case r.role == Idle || r.role == Slave:
+	case r.role == Idle || r.role == Mirror:
 		r.role = Promoting
 	case r.role != Promoting && r.assignment.Epoch > r.term.Epoch:
 		if r.role == Master {

@@ -234,7 +234,7 @@ func TestOnlyAMirrorThatIsBeingFilledWritesItsMetaAtItsEnd(t *testing.T) {
 	for _, c := range []struct {
 		role                            Role
 		following, unreconciled, writes bool
-	}{{Slave, true, true, true}, {Slave, true, false, false}, {Slave, false, true, false}, {Promoting, true, true, false}} {
+	}{{Mirror, true, true, true}, {Mirror, true, false, false}, {Mirror, false, true, false}, {Promoting, true, true, false}} {
 		g := newRig(t, mB, nil)
 		g.mirror(1)
 		g.rep.role, g.rep.meta.unreconciled = c.role, c.unreconciled

@@ -159,7 +159,7 @@ func TestOnlyAnIdleCopyThatCanNameItsDamageWritesItOff(t *testing.T) {
 		lost   uint64
 	}{
 		{"it can", func(*Replica) {}, 1},
-		{"it is a mirror", func(r *Replica) { r.role = Slave }, 0},
+		{"it is a mirror", func(r *Replica) { r.role = Mirror }, 0},
 		{"it is outdated", func(r *Replica) { r.copyState = standing.Open(standing.Disk{Damaged: true, Outdated: true}) }, 0},
 		{"it may lack others", func(r *Replica) { r.lackingUnlisted.more = true }, 0},
 		{"it was not synchronised", func(r *Replica) { r.meta.unreconciled = true }, 0},
@@ -180,7 +180,7 @@ func TestOnlyAnIdleIntactAndUnsynchronisedCopyIsAcceptedAsAReserve(t *testing.T)
 		want   bool
 	}{
 		{"such a copy", func(*rig) {}, true},
-		{"a mirror", func(g *rig) { g.rep.role = Slave }, false},
+		{"a mirror", func(g *rig) { g.rep.role = Mirror }, false},
 		{"a synchronised copy", func(g *rig) { g.rep.meta.unreconciled = false }, false},
 		{"a damaged copy", func(g *rig) { g.rep.copyState.MarkDamaged() }, false},
 		{"one whose damage is not handled yet", func(g *rig) { g.rot(1) }, false},

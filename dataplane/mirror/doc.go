@@ -64,7 +64,7 @@
 // that are not so are named at the method (ErrNotActing, ErrUnknownOrigin, ErrNoTarget).
 //
 // Reading order: api.go (what it asks and tells), replica.go (inputs), assign.go (records and roles),
-// slave.go (applying the stream), master.go
+// mirror.go (applying the stream), master.go
 // (the queue process's operations, and what becomes stable when), promote.go (who may act, and what a term begins with),
 // coordinator.go (mirrors that are not synchronised, planned moves), sync.go, sync_master.go, sync_walk.go, sync_mirror.go, gate.go, discard.go (what
 // a returning copy may delete), account.go, lost.go, lacking.go and retrieve.go (lost messages), backfill.go (confirms on two disks),

@@ -253,7 +253,7 @@ func TestWhichSynchronisedCopyFollowsWithoutAPosition(t *testing.T) {
 		{"one that has had a message", func(r *Replica) { r.next = 2 }, false},
 		{"a damaged one", func(r *Replica) { r.copyState.MarkDamaged() }, false},
 		{"one that has missed a loss", func(r *Replica) { r.lastLoss = 1 }, false},
-		{"one that is a mirror already", func(r *Replica) { r.role, r.self = Slave, mB }, false},
+		{"one that is a mirror already", func(r *Replica) { r.role, r.self = Mirror, mB }, false},
 	} {
 		g := newRig(t, mB, nil)
 		c.change(g.rep)
@@ -271,10 +271,10 @@ func TestNewMasterAwaitsTheEndOfAPredecessorThatLives(t *testing.T) {
 		status Status
 		want   stream
 	}{
-		{"a planned move", Slave, mA, Running, ofA},
+		{"a planned move", Mirror, mA, Running, ofA},
 		{"a planned move during an older promotion", Promoting, mA, Running, ofA},
-		{"a failover", Slave, mC, Running, stream{}},
-		{"the end of an outage", Slave, mA, Down, stream{}},
+		{"a failover", Mirror, mC, Running, stream{}},
+		{"the end of an outage", Mirror, mA, Down, stream{}},
 		{"a second naming before it has acted", Promoting, mB, Running, earlier},
 		{"a move that was taken back", Ending, mB, Running, stream{}},
 	} {

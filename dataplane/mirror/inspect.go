@@ -17,14 +17,14 @@ func (r *Replica) IsComplete() bool {
 	switch r.role {
 	case Master, Ending: // Ending: a master during a planned move
 		return len(r.q.Lost()) == 0 // Lost lists the messages that the disk has lost
-	case Slave, Promoting:
+	case Mirror, Promoting:
 		return r.copyState.IsFollowing() && r.Synchronised() && len(r.q.Lost()) == 0
 	}
 	return false
 }
 
 // IsFollowing reports whether this copy is a mirror that receives all that is added to the queue.
-func (r *Replica) IsFollowing() bool { return r.role == Slave && r.copyState.IsFollowing() }
+func (r *Replica) IsFollowing() bool { return r.role == Mirror && r.copyState.IsFollowing() }
 
 // Epochs calls each for every entry of the epoch table, oldest first. The master of epoch assigned the positions from first on.
 func (r *Replica) Epochs(each func(epoch, first uint64)) {

@@ -69,7 +69,7 @@ func (r *Replica) DiskDamaged() error {
 			return r.failed("keep the queue", fmt.Errorf("%s: %w", why, backingqueue.ErrDamaged))
 		}
 		return r.writeOffDamage()
-	case Slave:
+	case Mirror:
 		// The mirror keeps applying the master's operations while the metadata count it as synchronised, because the master may fail
 		// meanwhile, and this copy may then be the best that is left.
 		r.copyState.MarkDamaged()

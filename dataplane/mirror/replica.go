@@ -178,7 +178,7 @@ func (r *Replica) settle() error {
 		return r.startRuns()
 	case Ending:
 		r.tryTransfer()
-	case Slave:
+	case Mirror:
 		// A damaged mirror goes on following while the record counts it as synchronised, since it may be the best copy that is left if the
 		// master fails. Once the record has changed, the mirror joins anew, so that a synchronisation repairs it.
 		if r.copyState.IsFollowing() && !r.copyState.IsTrusted() && !r.recordedAsSynchronised(r.self) {
@@ -367,7 +367,7 @@ func (r *Replica) End() {
 	if r.role != Idle && r.err == nil {
 		_ = r.markUndatedArrivals() // a release before 0.5 has stored no arrival times; a failure costs only those
 	}
-	if r.role == Slave && r.copyState.IsFollowing() && r.meta.unreconciled {
+	if r.role == Mirror && r.copyState.IsFollowing() && r.meta.unreconciled {
 		_ = r.saveMeta() // stores that fewer messages are lacking now; if that fails, the older, higher number stays
 	}
 	if r.role != Expelled {

@@ -141,7 +141,7 @@ func (r *Replica) reviewRetrievals() error {
 // when it has joined again.
 func (r *Replica) answerWant(node string, incarnation uint64, m *syncMessage) {
 	master := r.stream.master
-	if r.role != Slave || master.Node != node || master.Incarnation != incarnation || m.epoch != r.stream.epoch || len(m.gone) == 0 {
+	if r.role != Mirror || master.Node != node || master.Incarnation != incarnation || m.epoch != r.stream.epoch || len(m.gone) == 0 {
 		return
 	}
 	// m.gone holds the wanted positions. The Found answers for all of them up to its field to.

@@ -137,7 +137,7 @@ func TestTransfer(t *testing.T) {
 	}
 
 	g.assign(2, 2, mB, 2, mA, mB) // the transfer has committed
-	g.role(Slave)
+	g.role(Mirror)
 	if !slices.Equal(g.resigned, []Resignation{Suspended, Deposed}) {
 		t.Fatalf("resigned %v", g.resigned)
 	}

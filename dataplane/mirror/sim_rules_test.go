@@ -94,14 +94,14 @@ var transitions = []transition{
 	{"closed", "detached"}, {"detached", "following"}, {"detached", "waiting"}, {"waiting", "following"},
 	{"following", "waiting"}, {"following", "detached"},
 
-	{"closed", "sound"}, {"closed", "holed"}, {"closed", "unsure"}, {"sound", "holed"}, {"holed", "written off"}, {"sound", "foreign"},
-	{"holed", "sound"}, {"written off", "sound"}, {"unsure", "sound"}, {"foreign", "sound"},
+	{"closed", "intact"}, {"closed", "known gaps"}, {"closed", "unknown gaps"}, {"intact", "known gaps"}, {"known gaps", "written off"}, {"intact", "foreign"},
+	{"known gaps", "intact"}, {"written off", "intact"}, {"unknown gaps", "intact"}, {"foreign", "intact"},
 
 	{"closed", "current"}, {"closed", "outdated"}, {"outdated", "current"}, {"current", "partial"}, {"partial", "current"},
 }
 
 // rareTransitions are allowed, too. Each needs two faults of one copy at once.
-var rareTransitions = []transition{{"written off", "holed"}, {"holed", "foreign"}}
+var rareTransitions = []transition{{"written off", "known gaps"}, {"known gaps", "foreign"}}
 
 // checkState checks the invariants, and notes the transitions since before.
 func (s *sim) checkState(n *simNode, r *Replica, before copyState) {
@@ -117,16 +117,16 @@ func (s *sim) checkState(n *simNode, r *Replica, before copyState) {
 		}
 	}
 	link, content, extent := now[0], now[1], now[2]
-	trusted := content == "sound" || content == "written off"
+	trusted := content == "intact" || content == "written off"
 	reconciled := !r.meta.unreconciled || extent == "partial"
 	switch {
 	case r.Synchronised() && (!trusted || !reconciled || extent == "outdated"):
 		s.fail("%s is synchronised and %v", n.name, now)
 	case link == "waiting" && (!r.meta.unreconciled || r.meta.baselineKnown):
 		s.fail("%s waits, and its disk does not say so: %+v", n.name, r.meta)
-	case link == "following" && (content == "unsure" || content == "foreign" || extent != "current"):
+	case link == "following" && (content == "unknown gaps" || content == "foreign" || extent != "current"):
 		s.fail("%s is %v", n.name, now)
-	case r.role == Master && (link != "following" || content != "sound"):
+	case r.role == Master && (link != "following" || content != "intact"):
 		s.fail("%s acts and is %v", n.name, now)
 	}
 }

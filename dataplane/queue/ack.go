@@ -109,7 +109,7 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 	}
 	p.noteSettled(seq, &u, m)
 	if m.Outcome == protocol.Acked {
-		p.stats.tally[info.Acked]++
+		p.stats.counters[info.Acked]++
 		p.fail("note an acknowledgement", p.b.Consumed(seq))
 		if m.Final {
 			p.b.ConfirmConsumed(seq)

@@ -185,7 +185,7 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 		}
 	}
 	if !ok {
-		p.stats.tally[info.GetEmpty]++
+		p.stats.counters[info.GetEmpty]++
 	}
 	p.nextExpiry = p.kind.expire() // so that the reply does not count expired messages at the head
 	r.Messages, r.Consumers = uint64(p.readyCount()), uint64(p.consumers.count)

@@ -45,7 +45,7 @@ type consumerPresence struct {
 // does. A consumer that has taken no message counts only when it leaves, so that an idle queue writes nothing to disk.
 func (p *Process) hasRegularConsumers() bool {
 	v, left := &p.progress.consumerPresence, p.consumers.count == 0
-	taken := v.settled + int64(p.stats.tally[info.DeliveredNoAck])
+	taken := v.settled + int64(p.stats.counters[info.DeliveredNoAck])
 	if v.taken == 0 {
 		v.takenAt = p.now
 	}

@@ -48,6 +48,7 @@
 //   - A restore fills the queue from a backup, and an adoption from another cluster. In a switch of sites, a standby cluster takes over
 //     from the primary one by restoring its last backup. Meanwhile both clusters are under a seal. A hold ([Held]) protects a queue during
 //     all three.
+//
 // For the other terms, see [Letter], [protocol.Position], [backingqueue.OriginID] (origin), [clock.Even] (times),
 // [warren/metadata/state.Queue] (view, ring, epoch and term, reserve), [warren/metadata/state.Seal], [warren/metadata/detector.Detector]
 // (lease) and [warren/dataplane/mirror.Quarantine].

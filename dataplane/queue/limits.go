@@ -10,7 +10,7 @@ import (
 // nothing, there are three exemptions:
 //   - After a restore or a switch of sites, the limits are raised by a surplus (surplus.go).
 //   - During either, the queue accepts dead letters beyond its limits (shelter.go).
-//   - Messages that are adopted from another cluster are not trimmed (spared.go).
+//   - Messages that are adopted from another cluster are not trimmed (exemption.go).
 
 // hasLengthLimit reports whether the queue has a length limit, in messages or in bytes. As in RabbitMQ, the limits count the
 // ready and the delayed messages and their bodies, and not what is unacknowledged.
@@ -64,7 +64,7 @@ func (p *Process) excess(messages int, bytes int64) (overLength int, overBytes i
 }
 
 // mustTrim reports whether the queue has to drop messages from its head, because it exceeds its limits even as raised after a restore or a
-// switch of sites (surplus.go). It drops nothing while messages that were adopted from another cluster are exempt (spared.go).
+// switch of sites (surplus.go). It drops nothing while messages that were adopted from another cluster are exempt (exemption.go).
 func (p *Process) mustTrim() bool {
 	return p.hasLengthLimit() && p.set.Overflow == DropHead && p.active() && p.exceedsRaisedLimits(0, 0) && p.adoptionExemption.origin == nil
 }

@@ -177,7 +177,7 @@ func (p *Process) reset() {
 	p.letters = letters{term: t, stats: &p.stats, pending: map[uint64]*pendingLetter{}}
 	p.plain = plainKind{term: t, ready: &p.ready, letters: &p.letters, attempts: &p.attempts}
 	p.kind = &p.plain
-	p.consumers, p.turns = consumers{}, turns{term: t, moments: p.turns.moments}
+	p.consumers, p.turns = consumers{}, turns{term: t, logicalTimes: p.turns.logicalTimes}
 	p.lifetime, p.progress = lifetime{hadConsumer: p.lifetime.hadConsumer}, progress{}
 
 	for _, n := range p.order {

@@ -72,7 +72,7 @@ type standing struct{ length, finished, repeats int64 }
 
 // standing returns the present figures. Deliveries without acknowledgement count as finished.
 func (p *Process) standing() standing {
-	taken := int64(p.stats.tally[info.DeliveredNoAck] + p.stats.tally[info.GetNoAck])
+	taken := int64(p.stats.counters[info.DeliveredNoAck] + p.stats.counters[info.GetNoAck])
 	return standing{int64(p.readyCount() + len(p.unacked)), p.progress.finished + taken, p.progress.repeats}
 }
 
@@ -246,18 +246,18 @@ func (p *Process) ConsumerProgress() *info.ConsumerProgress {
 		return cmp.Or(cmp.Compare(a.idleSince, b.idleSince), compareNodes(a.node.id, b.node.id), cmp.Compare(a.args.ID, b.args.ID))
 	})
 	for _, c := range holders[:min(len(holders), info.MaxStalledConsumers)] {
-		w.Quiet = append(w.Quiet, c.holder())
+		w.Quiet = append(w.Quiet, c.asUnackedConsumer())
 	}
 	if len(holders) > 0 {
 		if c := slices.MaxFunc(holders, func(a, b *consumer) int { return a.unacked - b.unacked }); c.unacked > 1 {
-			w.Fullest = new(c.holder())
+			w.Fullest = new(c.asUnackedConsumer())
 		}
 	}
 	return w
 }
 
-// holder describes a consumer that holds messages, for ConsumerProgress.
-func (c *consumer) holder() info.UnackedConsumer {
+// asUnackedConsumer describes a consumer that holds messages, for ConsumerProgress.
+func (c *consumer) asUnackedConsumer() info.UnackedConsumer {
 	return info.UnackedConsumer{
 		Channel: info.PID{Node: c.node.id.Name, Creation: c.node.id.Incarnation, ID: c.args.Connection, Serial: c.args.Channel},
 		Tag:     c.args.Tag, Messages: int64(c.unacked), Since: c.idleSince, Earlier: !c.idleObserved, Reached: c.reached, Prefetch: c.args.Prefetch,

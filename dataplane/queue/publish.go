@@ -149,7 +149,7 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) stor
 		o.taken, o.handledInSession = max(o.taken, item.Number), item.Number
 	}
 	if taken == PublishStored && !item.AlreadyNacked {
-		p.stats.tally[info.Published]++
+		p.stats.counters[info.Published]++
 		p.ready.bias.countPublish(item.Message.Body) // for the pacing of publishers in favour of consumers
 		// An earlier master may have delivered a publish that the node had already sent to it.
 		if p.attempts.repeatsInDoubt && item.Number <= o.tried {

@@ -122,7 +122,7 @@ func (re Restore) store(first uint64, messages []RestoreMessage) (taken int, err
 		} else if result != PublishStored {
 			break
 		}
-		re.p.stats.tally[info.Published]++
+		re.p.stats.counters[info.Published]++
 		if m.Delivered {
 			delivered = addRange(delivered, seq)
 		}

@@ -338,7 +338,7 @@ func TestRegularConsumers(t *testing.T) {
 		for _, v := range c.visits {
 			p.now, p.consumers.count, p.progress.consumerPresence.settled = 1000+v.passed, v.consumers, int64(v.settled)
 			for range v.noAcked {
-				p.stats.tally[info.DeliveredNoAck]++
+				p.stats.counters[info.DeliveredNoAck]++
 			}
 			got = p.hasRegularConsumers()
 		}

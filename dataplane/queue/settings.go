@@ -118,7 +118,7 @@ func (p *Process) SetTime(now clock.Even) {
 	p.sampleTrend(now)
 	p.now = now
 	p.ready.bias.advance(now)
-	p.stats.window.Roll(now, &p.stats.tally)
+	p.stats.window.Roll(now, &p.stats.counters)
 	if p.stats.growth.Due(now) && p.active() {
 		p.stats.growth.Measure(now, p.readyCount(), len(p.unacked))
 	}

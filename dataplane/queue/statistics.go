@@ -11,7 +11,7 @@ import (
 
 // statistics counts what has happened to the queue's messages at this node, over all its terms.
 type statistics struct {
-	tally    traffic.Counters
+	counters traffic.Counters
 	window   traffic.Window
 	growth   traffic.Growth
 	discards info.Discards
@@ -57,14 +57,14 @@ func (p *Process) Counters() Counters {
 	c := Counters{
 		Unacked: len(p.unacked) + p.letters.lent, Consumers: p.consumers.count, Defects: p.stats.defects,
 		DeadLetters: p.letters.count() - p.letters.lent, Held: p.heldCount(),
-		UnackedBytes: p.unackedBytes, Messages: p.stats.window.Messages(&p.stats.tally), Active: p.stats.window.Since(), Discards: p.stats.discards,
+		UnackedBytes: p.unackedBytes, Messages: p.stats.window.Messages(&p.stats.counters), Active: p.stats.window.Since(), Discards: p.stats.discards,
 		Rejected: p.stats.discards.Rejected + p.stats.requeued,
 	}
 	if p.set.KeepLetters {
 		c.KeptLetters = c.DeadLetters
 	}
 	c.Capacity, c.IsStable = p.consumers.capacity()
-	c.IsStable = c.IsStable && p.stats.window.IsIdle(&p.stats.tally) && p.failuresSteady()
+	c.IsStable = c.IsStable && p.stats.window.IsIdle(&p.stats.counters) && p.failuresSteady()
 	if e := p.consumers.exclusive; e != nil {
 		c.Exclusive = &Consumer{e.args, e.node.id}
 	}
@@ -130,8 +130,8 @@ func (s *statistics) countDelivery(noAck bool, acked, free info.Operation, again
 	if noAck {
 		acked = free
 	}
-	s.tally[acked]++
+	s.counters[acked]++
 	if again {
-		s.tally[info.Redelivered]++
+		s.counters[info.Redelivered]++
 	}
 }

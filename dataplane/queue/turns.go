@@ -16,17 +16,17 @@ import (
 // turns knows which consumer of a queue with a single active consumer is active, and which ones are next.
 type turns struct {
 	*term
-	moments        uint64      // the counter behind moment; kept across terms
+	logicalTimes   uint64      // the counter behind nextLogicalTime; kept across terms
 	activeConsumer *consumer   // the active consumer; nil while the nodes attach
 	waiting        []*consumer // a heap of the other consumers
 	// former holds the consumers that are not active and may still hold messages. The active one waits for them.
 	former []*consumer
 }
 
-// moment returns a new LogicalTime, which is later than all that any master of the queue has made before.
-func (t *turns) moment() protocol.LogicalTime {
-	t.moments++
-	return protocol.LogicalTime{Epoch: t.epoch, Count: t.moments}
+// nextLogicalTime returns a new LogicalTime, which is later than all that any master of the queue has made before.
+func (t *turns) nextLogicalTime() protocol.LogicalTime {
+	t.logicalTimes++
+	return protocol.LogicalTime{Epoch: t.epoch, Count: t.logicalTimes}
 }
 
 // sendTurn sends the consumer's place to its node, which keeps it for the next master.
@@ -37,7 +37,7 @@ func (c *consumer) sendTurn() {
 // join adds a consumer behind the others, or in the place that it had under the last master.
 func (t *turns) join(c *consumer) {
 	if c.args.Rank.Registered == (protocol.LogicalTime{}) {
-		c.args.Rank.Registered = t.moment()
+		c.args.Rank.Registered = t.nextLogicalTime()
 		c.sendTurn()
 	}
 	c.idle = true // it gets no deliveries until begin
@@ -71,7 +71,7 @@ func (t *turns) activateNextIfNone() {
 func (t *turns) makeActive(c *consumer) {
 	byTurn.Remove(&t.waiting, c.at)
 	t.activeConsumer = c
-	c.args.Rank.Activated = t.moment()
+	c.args.Rank.Activated = t.nextLogicalTime()
 	c.sendTurn()
 }
 

@@ -120,7 +120,7 @@ func (d *decoder) body(k Kind, h Header) Message {
 	case KindAttach:
 		return &Attach{
 			Header: h, Origins: list(d, 3, (*decoder).attachOrigin), Consumers: d.consumers(),
-			Outstanding: list(d, 1+namedFields, (*decoder).outstanding), Last: d.Bool(),
+			Outstanding: list(d, 1+messageRefFields, (*decoder).outstanding), Last: d.Bool(),
 		}
 	case KindCredit:
 		return &CreditGrant{Header: h, Items: list(d, 3, (*decoder).consumerCredit)}
@@ -231,7 +231,7 @@ func (d *decoder) ack(h Header) *Ack {
 		}
 		covered += r.Last - r.First + 1
 	}
-	m.Refs = list(d, namedFields, (*decoder).named)
+	m.Refs = list(d, messageRefFields, (*decoder).messageRef)
 	if m.Outcome < Acked || m.Outcome > Requeued {
 		d.refuse("outcome %d", m.Outcome)
 	}
@@ -277,7 +277,7 @@ func (d *decoder) attachOrigin() AttachOrigin {
 }
 
 func (d *decoder) outstanding() Outstanding {
-	o := Outstanding{Consumer: d.Uint(), MessageRef: d.named()}
+	o := Outstanding{Consumer: d.Uint(), MessageRef: d.messageRef()}
 	if d.unreadFields > 0 {
 		o.Forwarded = d.Bool()
 		d.unreadFields--
@@ -285,7 +285,7 @@ func (d *decoder) outstanding() Outstanding {
 	return o
 }
 
-func (d *decoder) named() MessageRef {
+func (d *decoder) messageRef() MessageRef {
 	return MessageRef{Position: Position{Epoch: d.Uint(), Seq: d.Uint()}, Origin: d.origin(), Number: d.Uint()}
 }
 

@@ -183,7 +183,7 @@ func appendAck(b []byte, m *Ack) []byte {
 	b = appendRanges(b, m.Seqs)
 	b = fastmsgpack.AppendArray(b, len(m.Refs))
 	for i := range m.Refs {
-		b = fastmsgpack.AppendArray(b, namedFields)
+		b = fastmsgpack.AppendArray(b, messageRefFields)
 		b = appendNamed(b, &m.Refs[i])
 	}
 	b = fastmsgpack.AppendBool(b, m.ByClient)
@@ -257,7 +257,7 @@ func appendAttachOrigin(b []byte, o *AttachOrigin) []byte {
 }
 
 func appendOutstanding(b []byte, o *Outstanding) []byte {
-	fields := 1 + namedFields
+	fields := 1 + messageRefFields
 	if o.Forwarded {
 		fields++
 	}
@@ -325,8 +325,8 @@ func appendOrigin(b []byte, id *backingqueue.OriginID) []byte {
 	return fastmsgpack.AppendUint(b, id.Channel)
 }
 
-// namedFields is the number of elements that appendNamed writes.
-const namedFields = 4
+// messageRefFields is the number of elements that appendNamed writes.
+const messageRefFields = 4
 
 func appendNamed(b []byte, n *MessageRef) []byte {
 	b = fastmsgpack.AppendUint(b, n.Epoch)

@@ -36,7 +36,7 @@ const (
 
 // String implements fmt.Stringer.
 func (c Content) String() string {
-	return [...]string{"sound", "holed", "written off", "unsure", "foreign"}[c]
+	return [...]string{"intact", "known gaps", "written off", "unknown gaps", "foreign"}[c]
 }
 
 // Extent says how far a copy's history reaches.
@@ -55,7 +55,7 @@ const (
 // String implements fmt.Stringer.
 func (e Extent) String() string { return [...]string{"current", "outdated", "partial"}[e] }
 
-// State is the state of one copy. The zero value is that of a sound store that was just opened.
+// State is the state of one copy. The zero value is that of an intact store that was just opened.
 type State struct {
 	link    Link
 	content Content

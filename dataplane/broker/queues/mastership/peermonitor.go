@@ -58,14 +58,14 @@ type Echo struct {
 
 // PeerMonitor tracks how fast the other nodes answer and write, and judges each against its peers. The zero value is ready for use.
 type PeerMonitor struct {
-	nodes         map[string]*nodePace
+	nodes         map[string]*peerMeasurements
 	longestDelays [2]time.Duration // the longest delays in this period of delayMemory and in the one before
 	period        time.Duration
 }
 
-// nodePace holds the measurements of one node: its unanswered probes, its reports as a witness, and samples of its round trips, its disk
+// peerMeasurements holds the measurements of one node: its unanswered probes, its reports as a witness, and samples of its round trips, its disk
 // and its link.
-type nodePace struct {
+type peerMeasurements struct {
 	lastProbeAt    time.Duration            // when it was last probed
 	unanswered     int                      // unanswered probes in a row
 	since          time.Duration            // when the first of those probes was sent
@@ -97,13 +97,13 @@ type nodePace struct {
 type witnessReport struct{ at, trip, silence time.Duration }
 
 // node returns the state of a node, which it makes on first use.
-func (p *PeerMonitor) node(name string) *nodePace {
+func (p *PeerMonitor) node(name string) *peerMeasurements {
 	n := p.nodes[name]
 	if n == nil {
 		if p.nodes == nil {
-			p.nodes = map[string]*nodePace{}
+			p.nodes = map[string]*peerMeasurements{}
 		}
-		n = &nodePace{witnessReports: map[string]witnessReport{}, padding: minPadding}
+		n = &peerMeasurements{witnessReports: map[string]witnessReport{}, padding: minPadding}
 		p.nodes[name] = n
 	}
 	return n
@@ -221,7 +221,7 @@ func (p *PeerMonitor) SilenceAsWitness(now time.Duration, node string) time.Dura
 
 // sample takes one round trip and the state of the node's journal. About once in each samplePeriod it records the period's
 // quickest round trip, mean time of a commit, and rate of writing. After a gap or a restart of the node it begins anew.
-func (n *nodePace) sample(now, trip time.Duration, w DiskStats) {
+func (n *peerMeasurements) sample(now, trip time.Duration, w DiskStats) {
 	if n.heard == 0 || now-n.heard > sampleGap || w.Commits < n.work.Commits {
 		n.roundTrips, n.commits, n.writeRates, n.transfers, n.suspectedSince = nil, nil, nil, nil, 0
 		n.periodStart, n.quickest, n.work, n.workAt = now, trip, w, now
@@ -259,7 +259,7 @@ func (p *PeerMonitor) Padding(now time.Duration, node string) int {
 
 // recordTransfer takes the echo of a padded probe, and records the transfer time, scaled to maxPadding bytes. If the transfer was too
 // quick to measure, it only makes the next padding larger. A long transfer makes the next padding smaller, and its pause longer.
-func (n *nodePace) recordTransfer(now time.Duration, e Echo) {
+func (n *peerMeasurements) recordTransfer(now time.Duration, e Echo) {
 	n.nextPaddedProbeAt = now + max(samplePeriod/2, rateDutyPart*e.Transfer)
 	if e.Transfer < minMeasurableTransfer && e.Padding < maxPadding {
 		n.padding = min(4*e.Padding, maxPadding)
@@ -299,7 +299,7 @@ type Comparison struct {
 // again since it was first suspected. measure reports that the caller should send padded probes to the mirror and to LinkPeers.
 func (p *PeerMonitor) SlowCause(now time.Duration, c Comparison) (cause Cause, measure bool) {
 	n := p.node(c.Node)
-	commit, known := p.typicalOfPeers(c.DiskPeers, samplesNeeded, func(n *nodePace) []time.Duration { return n.commits })
+	commit, known := p.typicalOfPeers(c.DiskPeers, samplesNeeded, func(n *peerMeasurements) []time.Duration { return n.commits })
 	if c.Load.Disk && known && len(n.commits) == samplesNeeded && isMuchSlower(slices.Min(n.commits), commit, c.Load.Wait) && !p.writesMore(c) {
 		return CauseDisk, false
 	}
@@ -320,7 +320,7 @@ func (p *PeerMonitor) SlowCause(now time.Duration, c Comparison) (cause Cause, m
 // needed.
 func (p *PeerMonitor) slowLink(c Comparison, commit time.Duration) (slow, measure bool) {
 	n := p.node(c.Node)
-	trip, known := p.typicalOfPeers(c.LinkPeers, samplesNeeded, func(n *nodePace) []time.Duration { return n.roundTrips })
+	trip, known := p.typicalOfPeers(c.LinkPeers, samplesNeeded, func(n *peerMeasurements) []time.Duration { return n.roundTrips })
 	if !known || len(n.roundTrips) < samplesNeeded || p.receivesMore(c) {
 		return false, false
 	}
@@ -329,7 +329,7 @@ func (p *PeerMonitor) slowLink(c Comparison, commit time.Duration) (slow, measur
 	if !late && c.Load.Wait < slowFactor*(commit+trip)+minExcess {
 		return false, false
 	}
-	transfer, known := p.typicalOfPeers(c.LinkPeers, rateSamples, func(n *nodePace) []time.Duration { return n.transfers })
+	transfer, known := p.typicalOfPeers(c.LinkPeers, rateSamples, func(n *peerMeasurements) []time.Duration { return n.transfers })
 	if !known || len(n.transfers) < rateSamples {
 		return false, true
 	}
@@ -353,7 +353,7 @@ func isMuchSlower(best, usual, wait time.Duration) bool {
 
 // typicalOfPeers returns the median of the peers' second worst samples; of two middle values, the upper. known is false while a peer lacks
 // samples.
-func (p *PeerMonitor) typicalOfPeers(peers []string, need int, of func(*nodePace) []time.Duration) (d time.Duration, known bool) {
+func (p *PeerMonitor) typicalOfPeers(peers []string, need int, of func(*peerMeasurements) []time.Duration) (d time.Duration, known bool) {
 	var all []time.Duration
 	for _, peer := range peers {
 		own := slices.Sorted(slices.Values(of(p.node(peer))))

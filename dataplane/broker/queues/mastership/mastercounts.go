@@ -6,8 +6,8 @@ import (
 	"warren/metadata/state"
 )
 
-// MasterCounts counts the masters on each node that is allowed to have masters. A node whose masters have to leave has no entry. Spread.Place is
-// the one rule that chooses the nodes for masters, in a rebalancing, in a drain, and when a node has lossy links.
+// MasterCounts counts the masters on each node that is allowed to have masters. A node whose masters have to leave has no entry.
+// [MasterCounts.Place] is the one rule that chooses the nodes for masters, in a rebalancing, in a drain, and when a node has lossy links.
 type MasterCounts map[string]int
 
 // CountMasters counts the masters of the mirrored queues on the given nodes.
@@ -76,10 +76,10 @@ func ChooseSuccessors(queues []*state.Queue, from string, fit func(node string) 
 	}
 	slices.SortStableFunc(choices, func(a, b choice) int { return len(a.candidates) - len(b.candidates) })
 	slices.Sort(nodes)
-	spread, heirs := CountMasters(slices.Compact(nodes), queues), map[uint64]string{}
+	counts, heirs := CountMasters(slices.Compact(nodes), queues), map[uint64]string{}
 	for _, c := range choices {
-		heirs[c.queue] = spread.Place(from, c.candidates...)
-		spread.Move(from, heirs[c.queue])
+		heirs[c.queue] = counts.Place(from, c.candidates...)
+		counts.Move(from, heirs[c.queue])
 	}
 	return heirs
 }

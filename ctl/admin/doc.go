@@ -29,13 +29,11 @@
 //
 // # Terms
 //
-// The "metadata" are the cluster's state, which Raft replicates. A node without a majority is "paused", and a "witness" votes but hosts no
-// queues. The "application" is the broker within a node's process, which stop_app stops. An "incarnation" is one run of a node.
+// A node without a majority is "paused". The "application" is the broker within a node's process, which stop_app stops.
 //
-// A queue's copies are its master and its mirrors, which replicate through a "ring". A mirror is "synchronised" if it has all of the
-// queue's messages. A queue's "figures" are the statistics that its master reports. "Quarantined" messages are kept on a node's disk
-// outside their queue.
+// An "adoption" moves a virtual host here from an old cluster. A "standby" is a continuous backup at a second site. A "clause" is a text
+// for the operator that a tool puts into a sentence of its own.
 //
-// An "adoption" moves a virtual host here from an old cluster. A "standby" is a continuous backup at a second site, and a "sealed" cluster
-// admits no clients, so that only one site serves. A "clause" is a text for the operator that a tool puts into a sentence of its own.
+// For the other terms, see [state.NodeIncarnation], [state.Member] (copy, master, mirror), [state.Seal], [info.Figures] and
+// [warren/dataplane/mirror.Quarantine].
 package admin

@@ -11,8 +11,8 @@ import (
 	"warren/metadata/state"
 )
 
-// A link (a shovel or a federation upstream) can use another virtual host of its cluster. Such a link must not run in the old cluster while
-// Warren serves that other virtual host, because the old cluster lacks the newer bindings, and would confirm and drop the messages.
+// A link can use another virtual host of its cluster. Such a link must not run in the old cluster while Warren serves that other virtual
+// host, because the old cluster lacks the newer bindings, and would confirm and drop the messages.
 
 // otherVHosts returns the virtual hosts of the local cluster that a link uses, except own, in which it is defined.
 func (l link) otherVHosts(own string) []string {

@@ -14,7 +14,7 @@
 //   - settled: the mover sweeps, that is, brings home what still arrives on the other side.
 //
 // Further terms:
-//   - A link is a shovel or a federation upstream. Letters are dead letters.
+//   - A link is a shovel or a federation upstream.
 //   - A finding is something that a move does not carry over as it is. One that can cost messages or their order has a
 //     risk, which the operator must accept by name.
 //   - A queue's figures are its numbers of messages and bytes, as a cluster lists them. A queue that is listed without figures is

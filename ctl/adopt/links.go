@@ -13,10 +13,10 @@ import (
 	"warren/metadata/state"
 )
 
-// Links (shovels and federation upstreams) run in one cluster at a time. Warren always has their definitions, and runs them while it serves
-// the virtual host. They are cleared in the old cluster before messages move, and set there again when the virtual host moves back. In the
-// adoption's record, Here means that Warren serves the virtual host, MayBeSplit that a queue's messages may be in both clusters, and Handover
-// that the links have yet to be transferred.
+// Links run in one cluster at a time. Warren always has their definitions, and runs them while it serves the virtual host. They are cleared
+// in the old cluster before messages move, and set there again when the virtual host moves back. In the adoption's record, Here means that
+// Warren serves the virtual host, MayBeSplit that a queue's messages may be in both clusters, and Handover that the links have yet to be
+// transferred.
 
 // link is a runtime parameter as the HTTP API lists it.
 type link struct {

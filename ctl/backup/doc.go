@@ -13,15 +13,18 @@
 //     parameter. It is written first and cleared last, so an interrupted restore can always go on.
 //   - Objects are the definitions of package catalog. Wanted objects are the backup's, and present ones the cluster's. Late
 //     objects, such as shovels, publish by themselves and are created after the queues are filled; all others are early.
-//   - A hold is an entry in the record that keeps shovels from running, or queues from expiring. A queue that is held back is something
+//   - The record has the run's holds, which keep shovels from running, or queues from expiring. A queue that is held back is something
 //     else: it gets no messages in this attempt. A transfer, or mover, is a shovel or a federation upstream.
-//   - Letters are dead letters and delayed messages that are due. A target is a queue that they or a shovel can reach.
+//   - Letters include the delayed messages that are due. A target is a queue that they or a shovel can reach.
 //   - A gap is a missing exchange, queue, binding or policy through which messages would be routed.
 //   - A queue's account says how many restored messages it holds, and how many were consumed, dropped or passed on. If the
 //     sum falls short, the queue is rewound: it is filled again from the start.
-//   - A position is a message's sequence number in its queue, and a block is a run of one queue's messages in the backup's files.
-//   - A sealed cluster admits no clients, as during a standby's take-over. A rehearsal is a trial restore into a temporary cluster.
-//   - Rules are a queue's limits of length and age. Even time is a cluster's steady clock, by which messages expire.
+//   - A block is a run of one queue's messages in the backup's files.
+//   - A rehearsal is a trial restore into a temporary cluster.
+//   - Rules are a queue's limits of length and age.
+//
+// For the other terms, see [queue.Held] (hold), [queue.Letter], [warren/dataplane/queue/protocol.Position], [state.Seal] and [clock.Even]
+// (even time).
 //
 // A restore changes the value of no definition that an operator has made, and pushes out no message that the backup lacks,
 // unless the operator accepts that.

@@ -21,8 +21,8 @@ const (
 	longQueuesAtOnce = 2
 )
 
-// queueWriter writes the backup's messages to the queues of a restore and counts them. It rewinds a queue that has lost messages, which means
-// filling it again from the start. A run is the restore across all its attempts; a queue's master remembers the run and its progress.
+// queueWriter writes the backup's messages to the queues of a restore and counts them. It rewinds a queue that has lost messages, which
+// means filling it again from the start. A queue's master remembers the run and its progress.
 type queueWriter struct {
 	*attempt
 	queues  *queueSet

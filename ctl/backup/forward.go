@@ -14,8 +14,8 @@ import (
 )
 
 // No restored message may move to another queue before the restore is complete, so that it can be counted in its own queue. Until then the
-// queues hold back their letters (dead letters and delayed messages that are due), and the shovels that read them do not run. This file
-// releases them, unless a gap in the routing could lose them (backup.md, Messages that move on).
+// queues hold back their letters, and the shovels that read them do not run. This file releases them, unless a gap in the routing could
+// lose them (backup.md, Messages that move on).
 
 const (
 	// lettersTimeout is how long the restore waits for dead letters that make no progress, before it reports them as waiting for their

@@ -16,9 +16,8 @@ import (
 	"warren/metadata/parameter"
 )
 
-// runRecord is the global parameter that records an unfinished restore. A run is one restore across all its attempts. While the record
-// exists, a repeat of the command uses the same backup and the same Run, a random ID by which the queues recognise the messages that they
-// have already.
+// runRecord is the global parameter that records an unfinished restore. While the record exists, a repeat of the command uses the same
+// backup and the same Run, a random ID by which the queues recognise the messages that they have already.
 type runRecord struct {
 	Backup string `json:"backup"`
 	Run    uint64 `json:"run,string"`

@@ -12,12 +12,10 @@
 // In a command value, least and most bound the number of arguments, running demands a running node, limit is the default timeout, and the
 // banner announces the command. In a call, set holds the boolean flags, and text the flags with values.
 //
-// A node without a majority is "paused". A queue's "figures" are the statistics that its master reports. The "cookie" is the secret that a
-// cluster's nodes and tools share.
+// A node without a majority is "paused". The "cookie" is the secret that a cluster's nodes and tools share.
 //
-// A queue's copies are its master and its mirrors, and a mirror is "synchronised" if it has all of the queue's messages. To "drain" a node
-// is to move its masters away and close its clients. A "forecast" is a node's prediction of what stopping or removing nodes would cost.
-// "Quarantined" messages are kept on a node's disk outside their queue. A "witness" votes but hosts no queues. A "sealed" cluster admits no
-// clients, because its standby site takes over. The field Knowledge (admin.ClusterVisibility) says whether the answering node's view may be
-// stale. The "registry" records the nodes that this user runs on this machine.
+// To "drain" a node is to move its masters away and close its clients. A "forecast" is a node's prediction of what stopping or removing
+// nodes would cost. The field Knowledge (admin.ClusterVisibility) says whether the answering node's view may be stale. The "registry"
+// records the nodes that this user runs on this machine. For the other terms, see [state.Member] (copy), [state.Node.Witness],
+// [state.Seal], [info.Figures] and [warren/dataplane/mirror.Quarantine].
 package command

@@ -20,8 +20,7 @@ import (
 )
 
 // This file defines the subcommands of "warren standby"; their output is in standby_output.go. A follower keeps copying the primary cluster
-// into a directory as cuts, which are snapshots of all queues. "promote" restores a cut into an empty cluster, which takes over. A sealed
-// cluster admits no clients, so that only one site serves.
+// into a directory as cuts, which are snapshots of all queues. "promote" restores a cut into an empty cluster, which takes over.
 
 // standbyCall is one run of a subcommand.
 type standbyCall struct{ *backupCall }

@@ -12,8 +12,8 @@ import (
 )
 
 // This file prints the state of a standby: a directory that a follower process keeps filling with cuts, which are snapshots of the primary
-// cluster's queues. In a take-over, an empty cluster is restored from a cut and replaces the primary. A sealed (fenced) cluster admits no
-// clients.
+// cluster's queues. In a take-over, an empty cluster is restored from a cut and replaces the primary. A sealed cluster is also called
+// fenced.
 //
 // unfinishedTakeover is the advice for an interrupted take-over.
 const unfinishedTakeover = "The take-over is not finished, and both clusters may be sealed. The same warren standby promote goes on " +

@@ -117,7 +117,7 @@ func (r *request) promote(b body, at admin.QueueOnNode) (any, error) {
 	return done, admin.PromoteQueue.Do(r.Context(), r.node(), plan)
 }
 
-// ring is the response about a queue's ring (its master and mirrors), with the reasons for its state.
+// ring is the response about a queue's ring, with the reasons for its state.
 type ring struct {
 	admin.RingInfo
 	Why []why.Reason `json:"why"`

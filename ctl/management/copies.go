@@ -12,7 +12,7 @@ import (
 // This file serves GET /api/copies and GET /api/synchronisations, which show where the copies of queues are, and which queues the loss of a
 // node would harm. A mirror is synchronised if it has all the messages of its master.
 
-// queueCopiesRow is one row of GET /api/copies: a queue, and the state of its copy (master or mirror) on each node.
+// queueCopiesRow is one row of GET /api/copies: a queue, and the state of its copy on each node.
 type queueCopiesRow struct {
 	VHost    string           `json:"vhost"`
 	Name     string           `json:"name"`

@@ -130,7 +130,7 @@ func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 
 // lossesOfReplicated describes the messages that would be lost although their queues are meant to have several copies, and although no
 // policy accepts the loss. A queue counts even if earlier removals have left nodes for only one copy. No policy accepts the loss of a
-// holder, which is a copy with confirmed messages that its queue lacks.
+// holder.
 func lossesOfReplicated(o forecast.Outcome) []string {
 	unaccepted := func(f forecast.QueueOutcome) bool {
 		return f.LosesHolder || (f.Replicated || f.Before.Mirrored()) && f.LosesMessages && !f.FailsOver()

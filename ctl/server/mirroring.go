@@ -51,8 +51,8 @@ func (a replicaAdmin) planPromotion(ctx context.Context, t admin.QueueOnNode) (a
 		return admin.PromotionPlan{}, err
 	}
 	p, err := a.n.Masters.PlanPromotion(ctx, q, t.Node)
-	// The plan's Returns promises that messages which only other copies hold will come back to the queue. That needs a queue that can
-	// keep such copies (holders): a durable classic queue that is not exclusive. Vouched means that the promotion loses no confirmed message.
+	// The plan's Returns promises that messages which only other copies hold will come back to the queue. That needs a queue that can keep
+	// holders: a durable classic queue that is not exclusive. Vouched means that the promotion loses no confirmed message.
 	return admin.PromotionPlan{
 		VHost: t.VHost, Name: t.Name, Node: p.Node, LastMaster: p.LastMaster, Vouched: p.Vouched, Messages: p.Messages,
 		ID: p.Queue, Epoch: p.Epoch, Incarnation: p.Incarnation, Returns: q.KeepsHolders(),

@@ -2,8 +2,7 @@ package server
 
 import "warren/metadata/base/clock"
 
-// unixMillis converts a time on the cluster's shared monotonic clock (clock.Even) to Unix milliseconds, for display to operators. Zero means
-// "never" and stays zero.
+// unixMillis converts a [clock.Even] to Unix milliseconds, for display to operators. Zero means "never" and stays zero.
 func (a *adapter) unixMillis(at clock.Even) int64 {
 	if at == 0 {
 		return 0

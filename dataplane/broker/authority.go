@@ -13,8 +13,7 @@ import (
 )
 
 // A node that was stalled or cut off briefly keeps running with the users and permissions that it knew, which may have been revoked
-// meanwhile. This file keeps it from acting on them (docs/operating/security.md, Take rights away). An incarnation is one life of the node,
-// which ends when the cluster declares the node down.
+// meanwhile. This file keeps it from acting on them (docs/operating/security.md, Take rights away).
 
 const (
 	// How long RefreshRights waits for the leader. electionWait outlasts an election, and pausedWait applies to a node that knows that it

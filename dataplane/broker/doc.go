@@ -13,18 +13,14 @@
 //
 // # Terms
 //
-//   - The metadata are what the nodes agree on by Raft: the definitions, which nodes are up, and where each queue's copies are.
-//   - A queue's master is the copy that serves clients, and its mirrors follow the master. The copies that are up form the queue's view,
-//     and replicate along a ring. A synchronised mirror has every message of the master.
 //   - A node is declared down when the cluster decides to continue without it. A node is paused while it keeps its clients out because it
-//     cannot serve safely, for example without a majority. A witness is a node that votes and stores no messages.
-//   - A link is the connection between two nodes. A lossy link loses many packets, and a detour routes a link through a third node.
+//     cannot serve safely, for example without a majority.
 //   - An adoption moves a virtual host from another broker, such as RabbitMQ, into this cluster.
-//   - A seal is the state in which a cluster admits no clients, so that only one site serves during and after a switch to a standby
-//     cluster.
 //   - A feature flag, such as state.FeatureRelease9 for release 0.9, allows what a release adds to disk and wire. A flag can be enabled
-//     only when all nodes support it. The floor is the set of flags without which this release does not serve.
-//   - A tombstone keeps a deleted queue or virtual host for a while, so that an operator can undelete it.
+//     only when all nodes support it. This release does not serve without the flags of the floor.
+//
+// For the other terms, see [warren/metadata/state] (metadata, incarnation, witness, a queue's copies and view, seal, tombstone, floor) and
+// [warren/dataplane/link] (link, lossy, detour).
 //
 // # Parts
 //

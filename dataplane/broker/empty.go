@@ -30,8 +30,8 @@ func (c Config) oldClusterWait() time.Duration {
 
 var errNumberTaken = errors.New("the number of this incarnation is known already, from the node's last disk")
 
-// endIfNumberTaken implements membership's Config.Renew. It ends the current incarnation (life of the node) if its number was already used with
-// the node's previous disk. An incarnation that begins later checks that by itself.
+// endIfNumberTaken implements membership's Config.Renew. It ends the current incarnation if its number was already used with the node's
+// previous disk. An incarnation that begins later checks that by itself.
 func (n *Node) endIfNumberTaken() {
 	// Above is the highest number that the cluster knows from the node's previous disk.
 	if inc := n.newest.Load(); inc != nil && inc.self.Incarnation <= n.data.Identity().Above {

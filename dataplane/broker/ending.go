@@ -19,9 +19,9 @@ const (
 	stepDownTimeout  = 3 * time.Second
 )
 
-// end ends the incarnation, which is one life of the node as a member of its cluster. The context running ends when the node is to stop,
-// and reason is nil for an orderly stop. After an error the whole node has to stop. It is not an error if copies could not be closed
-// because the disk has failed, since the node recovers the disk next.
+// end ends the incarnation. The context running ends when the node is to stop, and reason is nil for an orderly stop. After an error the
+// whole node has to stop. It is not an error if copies could not be closed because the disk has failed, since the node recovers the disk
+// next.
 func (inc *incarnation) end(running context.Context, reason error) error {
 	failed := diskwatch.IsDiskError(reason)
 	text := "broker forced connection closure with reason 'shutdown'"

@@ -17,8 +17,8 @@ import (
 // upgrade is missing.
 
 const (
-	// The floor is the set of feature flags that this release needs. A cluster's metadata are below the floor until those flags are
-	// enabled, which is called converting the cluster. floorPoll is how often a node checks its cluster until then.
+	// A cluster's metadata are below the floor until the floor's feature flags are enabled, which is called converting the cluster.
+	// floorPoll is how often a node checks its cluster until then.
 	floorPoll = 250 * time.Millisecond
 	// conversionDelay is how long the leader must have heard from no older member before it converts the cluster. Links to a running member
 	// are tried at least once a second.

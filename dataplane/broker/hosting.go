@@ -28,8 +28,7 @@ import (
 )
 
 // This file has the configurations and adapters that connect the parts of an incarnation with each other. Each part declares what it needs
-// as an interface or a function, and the adapters here pass those calls on to the other parts. A letter is a dead letter on its way to a
-// target queue.
+// as an interface or a function, and the adapters here pass those calls on to the other parts.
 
 // consumerWindow returns how much may be in flight to one consumer without its client having read it.
 func (n *Node) consumerWindow() protocol.Credit {

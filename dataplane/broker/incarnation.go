@@ -34,8 +34,8 @@ import (
 	"warren/metadata/state"
 )
 
-// incarnation is one life of a node: its state and its work from the time when it joins its cluster until it stops, or learns that the
-// cluster has declared it down.
+// incarnation is the state and the work of one incarnation of this node, from the time when it joins its cluster until it stops, or learns
+// that the cluster has declared it down.
 //
 // Lock order: Node.applyMu, then the locks of queueproxy, then those of session.
 type incarnation struct {

@@ -95,7 +95,7 @@ func (n *Node) DetourTo(peer string) string {
 	return info.Via
 }
 
-// peerUp reports whether the metadata list this incarnation (life) of a node as up.
+// peerUp reports whether the metadata list this incarnation of a node as up.
 func (n *Node) peerUp(p link.PeerID) (up bool) {
 	n.meta.View(func(s *state.State) {
 		other, known := s.Node(p.Node)

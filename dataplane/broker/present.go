@@ -10,8 +10,8 @@ import (
 	"warren/metadata/state"
 )
 
-// currentInc gives the parts that live as long as the node access to its current incarnation. An incarnation is one life of the node as a
-// member of its cluster, and there is none while the node takes no part.
+// currentInc gives the parts that live as long as the node access to its current incarnation. There is no incarnation while the node takes
+// no part in its cluster.
 type currentInc struct{ *Node }
 
 // queues returns the host of this node's copies, nil while the node takes no part in its cluster.

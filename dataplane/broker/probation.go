@@ -21,7 +21,7 @@ const (
 	probationPoll = 250 * time.Millisecond
 )
 
-// probation is the state of the node's probation. It belongs to the goroutine that runs the node's incarnations (lives).
+// probation is the state of the node's probation. It belongs to the goroutine that runs the node's incarnations.
 type probation struct {
 	declaredDown bool          // the last incarnation that was up was declared down
 	returned     time.Time     // when the last probation ended

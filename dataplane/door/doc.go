@@ -37,7 +37,7 @@
 //   - A local connection comes from within this process. A job is a local shovel, federation link or mover.
 //   - An adoption takes a virtual host over from a RabbitMQ cluster, the old cluster. Its mover copies the messages. A [Ticket] says
 //     whether a client is served here or passed through to the old cluster, and which queues are withheld because they are being moved.
-//   - A sealed cluster refuses all clients, because its work is being switched to another site.
+//   - A sealed cluster ([warren/metadata/state.Seal]) refuses all clients.
 //   - An alarm says that memory or disk space is short, or that a virtual host exceeds its quota. It blocks publishers: their connections
 //     are not read.
 //   - To settle a delivery is to acknowledge, reject or requeue it.

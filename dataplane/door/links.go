@@ -3,7 +3,7 @@ package door
 import "context"
 
 // This file declares what the AMQP 1.0 server (package amqp10) needs from the broker besides a ChannelBackend. A link's credit is the
-// number of messages that its receiver is prepared to take. The master is the copy of a queue that serves its clients.
+// number of messages that its receiver is prepared to take.
 
 // DirectReplyTo is the name from which a client consumes replies that pass through no queue.
 const DirectReplyTo = "amq.rabbitmq.reply-to"

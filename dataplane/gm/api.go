@@ -5,7 +5,7 @@ import "slices"
 // This file defines the types that a Group shares with its caller. A Group reports its effects as Outputs. R2, R4 and so on are the
 // numbered rules of the protocol's design.
 
-// Member is one incarnation (life) of a node in the ring of one queue. A restarted node is a new member, never the old one again.
+// Member is one incarnation of a node in the ring of one queue. A restarted node is a new member, never the old one again.
 type Member struct {
 	Node        string
 	Incarnation uint64

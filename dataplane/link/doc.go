@@ -12,11 +12,11 @@
 // one session, which is an established link. Of two nodes, the one whose name sorts lower dials. A session's callbacks come in the order
 // LinkUp, frames, LinkDown, and the next session begins only after that. Frames that have not left when a session ends are lost.
 //
-// The cookie is the cluster's shared secret. An incarnation numbers the lives of a node: it grows with each start or rejoin. A route is how
+// The cookie is the cluster's shared secret. An incarnation is here the number of a [warren/metadata/state.NodeIncarnation]. A route is how
 // a peer is reached: directly, or by a detour through other nodes, the carriers. A string named via lists the carriers, and is empty for
-// the direct route. A tunnel is one connection on a detour. Probation is the time for which the direct route must work before it
-// replaces a detour. A link is lossy if TCP sends many of its packets again, and sound if it is direct and shows no sign of that. A lossy
-// link takes a detour if one is better, and the failure detector (metadata/detector) moves masters away from a node whose links stay lossy.
+// the direct route. A tunnel is one connection on a detour. Probation is the time for which the direct route must work before it replaces a
+// detour. A link is lossy if TCP sends many of its packets again, and sound if it is direct and shows no sign of that. A lossy link takes a
+// detour if one is better, and the failure detector (metadata/detector) moves masters away from a node whose links stay lossy.
 //
 // A frame is one unit that a link carries. A flow is an ordered series of frames of one queue. A hello is what a node says of itself when a
 // link is made.

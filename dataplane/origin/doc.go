@@ -13,20 +13,20 @@
 // attachment.go, then session.go for what happens when a master changes.
 //
 // # Terms
-//   - An epoch numbers the term of one master. A session is one conversation with a master, and begins with Hello and
-//     Welcome.
-//   - An origin is one channel as a source of publishes, which it numbers from 1. To name an origin is to tell the
-//     master its ID and the short reference (ref) that stands for it in the session.
+//   - A session is one conversation with a master, and begins with Hello and Welcome.
+//   - Each channel is an origin, and numbers its publishes from 1. To name an origin is to tell the master its ID and the short reference
+//     (ref) that stands for it in the session.
 //   - A publish is kept until it is answered. A void publish was nacked, and only keeps its number from being missing.
 //   - To settle a delivery is to acknowledge, reject or return it. A return gives the message back to the queue.
-//   - A removal is stable when the queue's copies have it on disk.
 //   - Credit limits what is under way: the master grants it for publishes, and the node for each consumer's
 //     deliveries. The window is the credit at the beginning of a session. Room is how many bytes the link to the
 //     master takes now.
-//   - A letter is a dead letter of another queue on its way to this one.
 //   - An open batch is a message in the outputs to which further items may still be added.
 //   - A turn is a permit to send a message that goes to many queues (turns.go). The field consumer.turn is unrelated: it is the consumer's
 //     place among single active consumers.
 //   - In a planned move, the master passes its role on without a failure. It first sends the message Pause, and Resume if it stays after
 //     all. The methods Attachment.Pause and Attachment.Resume have nothing to do with these messages.
+//
+// For the other terms, see [warren/metadata/state.Queue.Epoch], [backingqueue.OriginID] (origin), [warren/dataplane/queue.Letter] and
+// [warren/dataplane/queue/protocol] (stable).
 package origin

@@ -9,10 +9,10 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// This file sends dead letters ("letters") from a source queue whose master is on this node to this attachment's queue. Each letter is
-// published under an origin (publisher ID) of its own, which names its position in the source, so that the target recognises a repeat from
-// any node (mirroring.md, Origins). Letters use no flow-control credit. Their source has a window of its own, and two full queues that
-// dead-letter into each other must not wait for each other.
+// This file sends dead letters from a source queue whose master is on this node to this attachment's queue. Each letter is published under
+// an origin of its own, which names its position in the source, so that the target recognises a repeat from any node (mirroring.md,
+// Origins). Letters use no flow-control credit. Their source has a window of its own, and two full queues that dead-letter into each other
+// must not wait for each other.
 
 // letter is a dead letter on its way to this queue.
 type letter struct {

@@ -60,10 +60,9 @@ type Output struct {
 	Letter      backingqueue.OriginID // LetterAnswered
 }
 
-// epochStride folds the epoch (master's term) of a message's position into its sequence number. Two epochs may have used the same sequence
-// numbers, and their messages must differ also in the low 15 bits, from which MQTT makes packet identifiers. Otherwise a client could take
-// a new message for the retransmission of an old one. The value is the golden section of that range, which keeps successive epochs far
-// apart.
+// epochStride folds the epoch of a message's position into its sequence number. Two epochs may have used the same sequence numbers, and
+// their messages must differ also in the low 15 bits, from which MQTT makes packet identifiers. Otherwise a client could take a new message
+// for the retransmission of an old one. The value is the golden section of that range, which keeps successive epochs far apart.
 const epochStride = 20251
 
 // Delivery is one message for a channel. ID names it in Ack, Reject and Requeue; it grows with each delivery of the

@@ -199,8 +199,8 @@ func (a *Attachment) handleReady(from protocol.NodeID, epoch uint64) {
 	}
 }
 
-// handleWelcome opens the session, and reports the node's state to the master: origins (publishing channels), kept acknowledgements, recent
-// requeues, consumers, outstanding deliveries and unanswered calls. It then sends the kept dead letters and publishes again.
+// handleWelcome opens the session, and reports the node's state to the master: origins, kept acknowledgements, recent requeues, consumers,
+// outstanding deliveries and unanswered calls. It then sends the kept dead letters and publishes again.
 func (a *Attachment) handleWelcome(w *protocol.Welcome) {
 	if a.state != greeting {
 		return

@@ -31,7 +31,8 @@
 //
 // # Terms
 //
-//   - A copy is the stream on one node. The master is the copy that accepts publishes, and its term is its time in that role.
-//   - The ring is the chain of copies along which the master's operations travel. A copy's actor is the goroutine that owns it.
 //   - An adopted message was moved here from a RabbitMQ cluster.
+//
+// For the other terms, see [warren/metadata/state.Member] (copy, master), [warren/metadata/state.Queue] (ring, term) and
+// [warren/dataplane/gm/driver.Actor].
 package stream

@@ -9,10 +9,9 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// The nodes share an even time (clock.Even), which does not jump when a clock is set. This file translates it into the cluster's real time,
-// which is the median of the members' wall clocks (docs/design/time.md). An era is a period with one offset between the two, and the
-// calendar is the list of eras. The leader records each new era in the metadata (NextEra), so that all nodes show the same timestamp for a
-// message, even if one machine's clock is wrong.
+// This file translates [clock.Even] into the cluster's real time, which is the median of the members' wall clocks (docs/design/time.md).
+// The leader records each new [clock.Era] in the metadata (NextEra), so that all nodes show the same timestamp for a message, even if one
+// machine's clock is wrong.
 
 // eraStep is how far the median of the clocks must move before a new era begins. The nodes' even times can differ by timeTolerance.
 const eraStep = 250 * time.Millisecond

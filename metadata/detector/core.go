@@ -8,8 +8,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Timing holds the intervals and timeouts of failure detection and leases (metadata.md). A lease is one node's promise not to take over
-// another node's queues. Tests shorten the durations.
+// Timing holds the intervals and timeouts of failure detection and leases (metadata.md). Tests shorten the durations.
 type Timing struct {
 	Interval    time.Duration // between heartbeats; 500 ms
 	Grant       time.Duration // how long the granter of a lease honours it; 3 s

@@ -16,8 +16,8 @@
 // methods get the time, now, as a duration on Config.Clock. A tick is one run of the loop, once per heartbeat interval. The Detector
 // also keeps the time that the nodes share (time.go), and its translation to real time (calendar.go).
 //
-//   - An incarnation is one life of a node, and a state.NodeIncarnation names a node with its incarnation. An incarnation is fenced if its process
-//     has ended for certain. Only then may a new master act before the old master's leases have run out.
+//   - Only if an incarnation ([state.NodeIncarnation]) is fenced, so that its process has ended for certain, may a new master act before
+//     the old master's leases have run out.
 //   - A verdict is a decision that a node is down, that the leader is replaced, or that this node pauses. A node that is declared down
 //     loses its clients and its masters, so a wrong verdict is expensive. The voters are the nodes that vote in the metadata's Raft group.
 //   - A peer is fresh if one of its heartbeats has arrived within three intervals (heardRecently). Its contact gap is the time for which it

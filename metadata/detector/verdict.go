@@ -12,7 +12,7 @@ import (
 // (docs/design/verdicts.md). The other files gather the evidence and carry the verdicts out. A sound majority is a majority of the voters
 // whose links to each other are all direct and without packet loss.
 
-// cause is the reason for declaring an incarnation (one life of a node) down, as it is logged. causeNone means that the node stays up.
+// cause is the reason for declaring an incarnation down, as it is logged. causeNone means that the node stays up.
 type cause string
 
 const (

@@ -27,9 +27,8 @@
 //
 // # Terms
 //
-//   - A copy or member of a queue is its master or a mirror. The view is the members that are up.
-//   - A copy is synchronised, or complete, if it has all the master's messages. A copy vouches for a queue that is down if it is known to
-//     have all confirmed messages.
-//   - A holder is a copy that may have confirmed messages which its queue lacks, as after the promotion of an unsynchronised mirror.
+//   - A synchronised copy is also called complete.
 //   - A cost is a harm that the forecast predicts, and for which a tool objects to the plan.
+//
+// For the other terms, see [state.Member] (copy, holder), [state.Queue.View] and [state.Queue.Vouches].
 package forecast

@@ -14,8 +14,7 @@ type QueueOutcome struct {
 	After  *state.Queue // nil: it is deleted
 	// LosesMessages: the queue continues without confirmed messages, or their last copy is destroyed.
 	LosesMessages bool
-	// LossIsTemporary means that the lost messages are missing only until a node is back, since a complete copy survives as a holder (a copy that
-	// is kept for such messages).
+	// LossIsTemporary means that the lost messages are missing only until a node is back, since a complete copy survives as a holder.
 	LossIsTemporary bool
 	// LosesHolder means that a copy is destroyed which may have messages that the queue already lacks. It implies LosesMessages.
 	LosesHolder bool

@@ -275,7 +275,7 @@ func (r *simulation) countVotes() {
 }
 
 // destroyCopies records that the copies on these nodes, which are down, are gone for good. A queue loses messages if that destroys its last
-// complete copy, or a holder (a copy that may have messages which the queue lacks).
+// complete copy, or a holder.
 func (r *simulation) destroyCopies(nodes ...string) {
 	r.destroyed = append(r.destroyed, nodes...)
 	survives := func(p state.NodeIncarnation) bool { return !slices.Contains(r.destroyed, p.Node) }

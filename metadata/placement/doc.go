@@ -5,8 +5,6 @@
 // Master places the master of a new queue, and Mirrors its first mirrors. Adjust says which copies an existing queue must gain or lose.
 // StandIn chooses the replacement of a member whose node is down. Promote chooses the next master.
 //
-// A copy or member of a queue is its master or a mirror. The view is the members that are up; they form a ring, in which each passes the
-// messages to the next. A copy is away while its node is down, and a stand-in is a mirror that replaces such a copy. A mirror is
-// synchronised if it has all the master's messages. A witness is a node that votes in the Raft group and carries no queues, and a draining
-// node is in maintenance and gets no new mirrors.
+// For the terms, see [warren/metadata/state.Queue.View] (view, ring), [warren/metadata/state.Member] (copy, away, stand-in, synchronised)
+// and [warren/metadata/state.Node] (witness). A draining node is in maintenance and gets no new mirrors.
 package placement

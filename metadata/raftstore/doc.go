@@ -19,10 +19,11 @@
 //   - The watermark is a file with the newest applied index, which shows whether the log has lost its end.
 //   - Twins are concurrent proposals of one node of which only the first can have an effect.
 //   - The first steps of a new leader apply the old entries and declare the dead nodes down. Ordinary proposals wait for them.
-//   - The floor is the set of feature flags of the previous release, which this release takes for granted. Metadata that an older release
-//     has written are below the floor until those flags are enabled (atFloor).
-//   - An incarnation is one life of a node. It is fenced if its process has ended for certain. An empty node has no Raft log or snapshot.
+//   - Metadata that an older release has written are below the floor until the floor's feature flags are enabled (atFloor).
+//   - An empty node has no Raft log or snapshot.
 //   - The transport's gate keeps Raft's messages from a node that must not take part yet.
+//
+// For the other terms, see [warren/metadata/state] (incarnation, fenced, floor).
 //
 // # Invariants
 //

@@ -27,7 +27,7 @@ type Range struct {
 // Newest is the time of the newest sample.
 func (r Range) Newest() int64 { return r.Now - r.Now%r.Step.Milliseconds() }
 
-// moment is a sample while it is summed over the parts, each of which holds the measurements of one run of a node.
+// moment is a sample while it is summed over the parts.
 type moment struct {
 	Sample
 	round      round

@@ -2,10 +2,10 @@
 // there, and which queues restored messages can reach (backup.md, Restore). It runs on a node, on a copy of the metadata,
 // and changes nothing.
 //
-// [Cluster.Analyse] answers the tool's request. A policyTrial compares the metadata before and after the restore; a harm is
-// a way in which a new policy could cost messages, and such a policy is held back. routes follows dead letter exchanges,
-// bindings and shovels from an origin, which is a restored queue or an object that publishes by itself. Letters are dead
-// letters. A queue whose master does not answer is assumed to have messages. A queue's figures are the counts that its master reports.
+// [Cluster.Analyse] answers the tool's request. A policyTrial compares the metadata before and after the restore; a harm is a way in which
+// a new policy could cost messages, and such a policy is held back. routes follows dead letter exchanges, bindings and shovels from an
+// origin, which is a restored queue or an object that publishes by itself. A queue whose master does not answer is assumed to have
+// messages.
 package analysis
 
 import (

@@ -24,8 +24,7 @@ import (
 // This file predicts which queues the messages of a restore can reach through bindings, dead letter exchanges and shovels. A queue with a
 // length limit may drop its own messages to make room for them.
 
-// reached returns the queues that have messages and a length limit, and that can receive messages from the origins after the restore. An
-// origin is a restored queue, or an object that publishes by itself, such as a shovel.
+// reached returns the queues that have messages and a length limit, and that can receive messages from the origins after the restore.
 func (c Cluster) reached(
 	ctx context.Context, origins []catalog.Object, before, after *state.State,
 ) (all []admin.BackupLimitedTarget, _ error) {

@@ -13,7 +13,7 @@ import (
 
 // This file decides whether the copies of a queue in the data directories have all its confirmed messages. A copy cannot know what its
 // queue confirmed after the copy dropped out, so the decision relies on the metadata, which record the copies that stayed in sync. Such a
-// copy vouches for its queue. An incarnation is one run of a node, from its start to its end.
+// copy vouches for its queue.
 
 const endUnknownReason = "it is not known whether later messages are missing: the journal of its best copy is damaged, " +
 	"was being written when its node died, or has no digests, like those of releases before 0.3"

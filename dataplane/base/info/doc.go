@@ -1,10 +1,8 @@
 // Package info describes what operators see: queues, connections, channels, consumers, exchanges, bindings, nodes, policies, virtual
 // hosts and users. Each thing is described once. The node fills it in; other nodes, the tools and the HTTP API read it.
 //
-// A queue may have copies on several nodes. The master is the copy that serves the clients, and the mirrors follow it. The ring is the
-// chain of copies along which the master's operations travel. A mirror is synchronised once it has the master's backlog. An epoch is the
-// term of one master. An incarnation is one life of a node, until it stops or is declared down. A clock.Even is a time in milliseconds on
-// the cluster's steady clock, which does not jump when a machine's clock is set.
+// A queue may have copies on several nodes. For the terms, see [warren/metadata/state.Member] (master, mirror),
+// [warren/metadata/state.Queue] (ring, epoch), [warren/metadata/state.NodeIncarnation] and [clock.Even].
 //
 // The package imports only the lowest layer of Warren, so that every layer may use it.
 //

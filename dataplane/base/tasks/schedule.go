@@ -9,8 +9,7 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Schedule is a set of timers, one per key, that share one goroutine and one system timer. Times are clock.Even: milliseconds of a clock
-// that does not jump when a machine's clock is set.
+// Schedule is a set of timers, one per key, that share one goroutine and one system timer. Times are [clock.Even].
 type Schedule[K comparable] struct {
 	now             func() clock.Even
 	wake            func(K)

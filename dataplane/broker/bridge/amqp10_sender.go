@@ -14,8 +14,8 @@ import (
 	"warren/metadata/parameter"
 )
 
-// Sender is a destination that speaks AMQP 1.0, to which a run (the loop that moves a shovel's messages) publishes. The embedded link10
-// owns the connection, and calls the Sender's methods of the interface role with mu held. The caller must close the Sender.
+// Sender is a destination that speaks AMQP 1.0, to which a run publishes. The embedded link10 owns the connection, and calls the Sender's
+// methods of the interface role with mu held. The caller must close the Sender.
 type Sender struct {
 	link10
 	// Edit, if not nil, changes each encoded message.

@@ -12,8 +12,7 @@ import (
 )
 
 // This file keeps a run, one call of Flow.Run, within its memory. Two limits apply: r.Window is the highest prefetch in messages, and
-// r.held is the memory window, which bounds the bytes of the deliveries in flight. A letter is a delivery in the form in which it is
-// published.
+// r.held is the memory window, which bounds the bytes of the deliveries in flight.
 
 var errOverflow = errors.New("the source has sent more large messages than may be held; it gets the rest back")
 

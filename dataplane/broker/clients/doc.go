@@ -4,10 +4,9 @@
 // connections while it does not: paused, in maintenance, or a witness. It logs clients in and hands each connection to package session. A
 // [Cluster] asks the servers of all nodes.
 //
-// An incarnation is one life of the node, until it stops or the cluster declares it down. A node is paused while it cannot serve safely,
-// for example without a majority, and a witness is a node that only votes. Package door has what all protocols share, and calls this
-// package through door.Backend. A device is an MQTT client. A sealed cluster admits no clients, because its standby cluster serves them or
-// is about to.
+// A node is paused while it cannot serve safely, for example without a majority. Package door has what all protocols share, and calls this
+// package through door.Backend. A device is an MQTT client. For the other terms, see [state.NodeIncarnation], [state.Node.Witness] and
+// [state.Seal].
 //
 //	server.go      when listeners are open, and when publishers are blocked
 //	listeners.go   addresses, TLS and socket options

@@ -219,9 +219,9 @@ type TLS struct{ CACertFile, CertFile, KeyFile string }
 // On tells whether the files are named.
 func (t TLS) On() bool { return t != TLS{} }
 
-// Timing holds the intervals of failure detection and recovery (metadata.md). A Lease is one node's promise to another not to take over
-// that node's queues. MirrorReplacementDelay is how long a mirror may be down before another node gets a copy in its place. RecoveryWait is
-// how long a queue that is down waits for a better copy before it continues from the one that is there.
+// Timing holds the intervals of failure detection and recovery (metadata.md). Lease is how long a lease
+// ([warren/metadata/detector.Detector]) lasts. MirrorReplacementDelay is how long a mirror may be down before another node gets a copy in
+// its place. RecoveryWait is how long a queue that is down waits for a better copy before it continues from the one that is there.
 type Timing struct {
 	HeartbeatInterval      time.Duration
 	Lease                  time.Duration

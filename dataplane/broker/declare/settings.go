@@ -11,7 +11,6 @@ import (
 // SettingsOf merges a queue's decoded arguments, args, with its policies. If both give a limit, the smaller applies; for other settings the
 // argument takes precedence (RabbitMQ's rabbit_queue_type_util:args_policy_lookup).
 func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
-	// A table is an internal queue that stores MQTT's retained messages or sessions by key.
 	if q.IsTable() {
 		return tableSettings()
 	}

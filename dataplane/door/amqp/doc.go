@@ -22,12 +22,11 @@
 // # Terms
 //
 //   - The backend is the broker behind the door, which routes and stores.
-//   - To settle a delivery is to acknowledge, reject or requeue it.
-//   - A consumer's window bounds the deliveries that the backend has handed over and the writer has not written yet.
 //   - A hard error closes the connection, and a soft error only its channel.
-//   - The spool is the disk space that takes what a slow client does not read (package outgoing).
-//   - An adoption moves a virtual host from a RabbitMQ cluster, the old cluster, to Warren. While the old cluster still serves the virtual
-//     host, its clients are passed through: this node relays their frames (pass.go).
+//   - While the old cluster of an adoption still serves a virtual host, its clients are passed through: this node relays their frames
+//     (pass.go).
+//
+// For the other terms, see [warren/dataplane/door] (adoption, a consumer's window, spool, to settle).
 //
 // Frames and methods are in package codec, and the other side of the protocol is package amqpclient.
 package amqp

@@ -21,12 +21,14 @@
 //
 // # Terms
 //
-//   - The broker is the rest of the node, behind the door. A queue's master is the copy of the queue that serves its clients.
+//   - The broker is the rest of the node, behind the door.
 //   - A publisher is a link on which the client sends, and a consumer one on which it receives.
-//   - An alarm blocks publishers while memory or disk space is short. A blocked publisher's messages wait in its backlog.
-//   - The spool is temporary disk space. To park a delivery is to let the pager (package outgoing) move it there while it waits.
-//   - The session's window is the standard's limit on transfer frames. A consumer's window is the door's limit on the deliveries that are
-//     not written to the socket yet; door.Channel.Drained reopens it.
+//   - The messages of a publisher that an alarm blocks wait in its backlog.
+//   - To park a delivery is to let the pager (package outgoing) move it to the spool while it waits.
+//   - The session's window is the standard's limit on transfer frames. A consumer's window is the door's limit; door.Channel.Drained
+//     reopens it.
 //   - The management link is a pair of links over which RabbitMQ's clients send HTTP-like requests to declare queues, exchanges and
 //     bindings.
+//
+// For the other terms, see [warren/dataplane/door] (alarm, a consumer's window, spool).
 package amqp10

@@ -10,9 +10,8 @@
 // acknowledged. A parked message is one that the node may move to disk until the client can take it.
 //
 // A client's session has up to two queues, one for QoS 0 and one for higher QoS, whose bindings are its subscriptions. A QoS 0 subscription
-// of a session that is not persistent usually needs no queue. The channel (door.Channel) is the connection's way to publish and consume. To
-// settle a delivery is to acknowledge or reject it at its queue. The client's window limits its unacknowledged messages, and a consumer's
-// window the deliveries that are not written to the socket yet.
+// of a session that is not persistent usually needs no queue. The channel (door.Channel) is the connection's way to publish and consume.
+// The client's window limits its unacknowledged messages. For a consumer's window and for settling, see [warren/dataplane/door].
 //
 // Lock order: conn.calls, the broker's locks, outbox.mu, the locks of the door.Device.
 package mqtt

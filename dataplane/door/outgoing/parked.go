@@ -16,8 +16,7 @@ import (
 // pool of its class, which is small or large by the size of the body. A ParkedMessage may be moved by the Pager to the spool, a store on
 // disk, and read back later.
 
-// SharedMessage is a reference-counted message whose memory is charged once, however many connections hold it. A holder is the owner of one
-// reference.
+// SharedMessage is a reference-counted message whose memory is charged once, however many connections hold it.
 type SharedMessage struct {
 	Message message.Message
 	pager   *Pager

@@ -16,6 +16,6 @@
 //   - The channel (door.Channel) is the connection's way to publish and consume, and the broker is what lies behind it.
 //   - A confirm is the broker's answer to a publish. A SEND gets its RECEIPT only after the confirm.
 //   - To settle a delivery is to ACK or NACK it.
-//   - A consumer's window limits the deliveries that are not written to the socket yet. door.Channel.Drained reopens it.
+//   - door.Channel.Drained reopens a consumer's window ([door.Consume]).
 //   - A soft error is answered with an ERROR frame, and leaves the connection open.
 package stomp

@@ -53,8 +53,9 @@ type Handler interface {
 	EndBatch()
 }
 
-// Actor is a mailbox and its handler, usually for one queue. A worker goroutine runs it only while it has events. The zero value is not
-// usable: see Host.NewActor. Post, PostAlways, Do and Close may be called from any goroutine.
+// Actor is a mailbox and its handler, usually for one queue's copy, whose state it owns. It handles its events one at a time. A worker
+// goroutine runs it only while it has events. The zero value is not usable: see Host.NewActor. Post, PostAlways, Do and Close may be called
+// from any goroutine.
 type Actor struct {
 	host    *Host
 	handler Handler

@@ -23,5 +23,6 @@
 //	incarnation  'i' incarnation:8  this process goes on as a new incarnation
 //	goodbye      'b'                the line ends, the process may not
 //
-// An incarnation is the number of one life of a node. A process begins a new incarnation when it rejoins its cluster.
+// An incarnation is here the number of a [warren/metadata/state.NodeIncarnation]. A process begins a new incarnation when it rejoins its
+// cluster.
 package exitwatch

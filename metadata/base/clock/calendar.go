@@ -13,8 +13,8 @@ import (
 // MaxEras is the maximum number of eras in a Calendar. Beyond it, the era with the smallest change of offset is dropped.
 const MaxEras = 128
 
-// Era is a period of even time in which the wall clocks were not set, so that one offset converts it to real time. Even time is the
-// cluster's shared time, which never jumps; real time is Unix time.
+// Era is a period of even time in which the wall clocks were not set, so that one offset converts it to real time. Even time is that of
+// [Even], and real time is Unix time.
 type Era struct {
 	From Even `msgpack:"f" json:"from"`
 	// Offset is real time minus even time, in milliseconds.

@@ -139,8 +139,8 @@ func withoutPaths(err error) string {
 	return "a write has failed"
 }
 
-// quarantine lists the quarantined sets of messages that a queue has continued without, and those of deleted queues. Quarantined messages
-// are kept on this node's disk outside their queue. Owed marks a set that the node returns automatically.
+// quarantine lists the quarantined sets of messages that a queue has continued without, and those of deleted queues. Owed marks a set that
+// the node returns automatically.
 func (p *Prober) quarantine(context.Context, admin.None) (all []admin.QuarantineSet, _ error) {
 	sets, err := p.n.Salvage.Sets()
 	for _, s := range sets {

@@ -3,8 +3,7 @@
 //
 // A report consists of sections, each filled by one check (a "probe"). A "refusal" is a reason for which the node would turn a new client
 // away. A "login service" is an external backend for authentication, such as LDAP. A "silent" peer does not answer. A node without a
-// majority is "paused", and a "witness" is a node that votes but hosts no queues or clients. A "sealed" cluster admits no clients, because
-// its standby site takes over. An "adoption" moves a virtual host here from an old cluster.
+// majority is "paused". An "adoption" moves a virtual host here from an old cluster.
 package probe
 
 import (

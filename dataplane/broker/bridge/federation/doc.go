@@ -6,7 +6,7 @@
 // Terms:
 //   - An upstream is another broker, as a runtime parameter defines it. A link connects one local queue or exchange to one upstream, and
 //     runs as a bridge.Job on one node.
-//   - The site is the name that stands for this cluster in a buffer's name.
+//   - A buffer's name includes the site ([bridge.Site]).
 //   - To retire a buffer is to move its remaining messages and delete it.
 //   - An interim queue stands in for a buffer whose arguments have changed, until the old queue with the buffer's proper name is retired.
 package federation

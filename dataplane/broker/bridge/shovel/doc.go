@@ -5,8 +5,8 @@
 //   - A shovel moves messages from a source to a destination, either of which may be on another broker.
 //   - A dynamic shovel is defined by a runtime parameter, and the metadata assign it to one node, its runner. The parameter's term
 //     identifies that assignment. A static shovel is defined in a node's configuration file, and runs on that node.
-//   - A buffer is the queue that a shovel declares at its source in order to read from an exchange. The site is the name that stands for
-//     this cluster in the buffer's name. To retire a buffer is to move its remaining messages and delete it.
+//   - A buffer is the queue that a shovel declares at its source in order to read from an exchange. The buffer's name includes the site
+//     ([bridge.Site]). To retire a buffer is to move its remaining messages and delete it.
 //   - WholeQueue stands for src-delete-after = queue-length: the shovel ends after as many messages as its queue held at the start.
 //   - A position says how far a shovel has got. A bookmark is the file that holds the position of a static shovel.
 package shovel

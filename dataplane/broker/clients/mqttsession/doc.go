@@ -6,13 +6,13 @@
 //
 // # Terms
 //
-//   - An incarnation is one life of a node, until it stops or the cluster declares it down. A node is silent if it counts as up but does
-//     not answer.
+//   - A node is silent if it counts as up but does not answer.
 //   - A claim is a connection's registration for its client identifier. To evict is to close the older connections with that identifier.
 //   - A row is a message of a table with its key. A held row, such as a will, is published to its subscribers when it is released. A
 //     released message is leaving until all its target queues have it.
-//   - A table's master is the copy that serves requests. Its answers are current only while it holds its leases, the other copies' promises
-//     not to take over.
+//   - The answers of a table's master are current only while that master holds its leases.
+//
+// For the other terms, see [state.NodeIncarnation], [state.IsTable] (table) and [warren/metadata/detector.Detector] (lease).
 //
 // Lock order: the locks of queueproxy, a hub's, the protocol's, Device.mu, Service.mu, a writer's.
 package mqttsession

@@ -17,8 +17,7 @@ import (
 	"warren/metadata/state"
 )
 
-// lookupTimeout limits the wait for a table's master. A table is a replicated queue that stores MQTT's retained messages or sessions by
-// key.
+// lookupTimeout limits the wait for a table's master.
 const lookupTimeout = 30 * time.Second
 
 // ensureTable finds or declares a table.

@@ -24,9 +24,9 @@ const (
 	maxReviews    = 100_000
 )
 
-// MayRelease returns an error if a message in the table of sessions is a will whose user may no longer publish it. The table is an internal
-// queue, which keeps each will under a key that names the will's client and user. The sweep alone would miss a will whose delay begins
-// after the sweep, or ends before the next one.
+// MayRelease returns an error if a message in the table of sessions is a will whose user may no longer publish it. The table keeps each
+// will under a key that names the will's client and user. The sweep alone would miss a will whose delay begins after the sweep, or ends
+// before the next one.
 func MayRelease(view func(func(*state.State)), vhost string, stored *message.Message) error {
 	key, _ := mqtttable.Sessions{}.Of(stored)
 	if !strings.Contains(key, willPart) {

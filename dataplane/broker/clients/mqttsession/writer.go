@@ -23,8 +23,8 @@ type write struct {
 	done func(ok bool)
 }
 
-// writer sends the changes of all this node's MQTT clients to one table (a replicated queue with keyed rows), in order. It outlives their
-// connections, so it can report when a connection's last change is answered. Each connection limits its own changes in flight.
+// writer sends the changes of all this node's MQTT clients to one table, in order. It outlives their connections, so it can report when a
+// connection's last change is answered. Each connection limits its own changes in flight.
 type writer struct {
 	tableKey
 	service *Service

@@ -20,13 +20,14 @@
 //
 // # Terms
 //
-//   - An incarnation is one run of the node as a member of its cluster.
-//   - The metadata are the cluster's replicated definitions. To propose a command is to have the cluster execute it on them.
+//   - To propose a command is to have the cluster execute it on the metadata.
 //   - A proxy stands for a queue, wherever its master is. The sink is the protocol's side of a channel.
-//   - To settle a delivery is to acknowledge, reject or requeue it. A delivery is drained once it is written to the client.
-//   - An adoption migrates a virtual host from another broker, the old cluster. A mover is the connection that copies its messages.
+//   - A delivery is drained once it is written to the client.
 //   - A kept deletion can be undone for a while (undelete). An altered queue has got a new declaration from an operator, and still accepts
 //     its former declarations.
 //   - An exchange's own queue holds the messages of a delayed or history exchange.
-//   - A device is an MQTT client. A link is a sender or receiver of AMQP 1.0, or, beside "shovel", a federation link.
+//   - A link is a sender or receiver of AMQP 1.0, or, beside "shovel", a federation link.
+//
+// For the other terms, see [state.NodeIncarnation], [state.IsTable] (table) and [warren/dataplane/door] (adoption, mover, device, to
+// settle).
 package session

@@ -12,7 +12,7 @@ import (
 	"warren/metadata/state"
 )
 
-// A channel implements door.LinkBackend, the additional operations that the links (senders and receivers) of AMQP 1.0 need.
+// A channel implements door.LinkBackend, the additional operations that the links of AMQP 1.0 need.
 var _ door.LinkBackend = (*channel)(nil)
 
 // CheckTarget implements door.LinkBackend. It refuses an exchange that the user may not write to, that is missing, or that is

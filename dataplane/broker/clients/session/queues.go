@@ -36,7 +36,6 @@ func (c *channel) consume(ctx context.Context, r door.Consume) error {
 	if err != nil {
 		return err
 	}
-	// A table is an internal queue in which MQTT keeps retained messages or sessions.
 	if q.IsTable() { // a local shovel needs no permission, and would run without ever getting a message
 		return door.Errorf(door.AccessRefused, "queue '%s' in vhost '%s' takes no consumers: it is the broker's own", q.Name, q.Vhost)
 	}

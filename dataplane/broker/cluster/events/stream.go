@@ -2,9 +2,7 @@
 //
 // Events that RabbitMQ has too keep its names and fields. Events are not stored, so a watcher sees only those after it began.
 //
-// The metadata are the cluster's definitions and state, which the nodes replicate by Raft. Every node applies each change of them, so the
-// events of such a change are "shared": every node sees them. A queue's master is the copy that serves clients, and a promotion makes a
-// mirror the master.
+// Every node applies each change of the metadata, so the events of such a change are "shared": every node sees them.
 package events
 
 import (

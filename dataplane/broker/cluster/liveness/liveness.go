@@ -41,7 +41,7 @@ type Detector interface {
 // Config configures Peers.
 type Config struct {
 	Self        string
-	Incarnation func() uint64 // returns the number of the node's current incarnation (life)
+	Incarnation func() uint64 // returns the number of the node's current incarnation
 	Log         *slog.Logger
 	Links       *link.Transport
 	// Leaving, if not nil, says whether an incarnation has announced that it stops.

@@ -21,7 +21,7 @@ const (
 	askEnter    = "enter"    // Admit Node, which is empty.
 	askKnows    = "knows"    // Is Node a member?
 	askLeave    = "leave"    // Remove Node, which is not up.
-	askNewest   = "newest"   // Which is the newest incarnation (life) of Node that the receiver knows to have been proposed?
+	askNewest   = "newest"   // Which is the newest incarnation of Node that the receiver knows to have been proposed?
 
 	askTimeout = 10 * time.Second
 	maxMessage = 64 << 10 // bytes

@@ -17,8 +17,8 @@ import (
 
 // This file detects a disk that is older than its node, such as a restored backup, a snapshot of a machine, or a swapped disk. Such a disk
 // lacks votes that the node has cast, metadata that it has acknowledged, and messages that it was trusted to have. The test is whether the
-// cluster knows a newer incarnation (life) of the node than the disk does. The node asks the other members before it takes part, and checks
-// the metadata again once it has caught up. If the disk is outdated, the node starts again without its metadata, and none of its copies of
+// cluster knows a newer incarnation of the node than the disk does. The node asks the other members before it takes part, and checks the
+// metadata again once it has caught up. If the disk is outdated, the node starts again without its metadata, and none of its copies of
 // queues counts as complete.
 
 // ErrOutdated means that the node has to start again, because its data directory is older than the node's last incarnation.

@@ -26,7 +26,7 @@ func (m *Members) handleLeaving(_ context.Context, from link.PeerID, _ []byte) (
 	return nil, nil
 }
 
-// Leaving reports whether an incarnation (life) of a node has announced that it is stopping.
+// Leaving reports whether an incarnation of a node has announced that it is stopping.
 func (m *Members) Leaving(node string, incarnation uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -3,13 +3,13 @@
 //
 // # Terms
 //
-//   - The metadata are the cluster's state, which its members replicate by Raft. A link is the connection between two nodes.
-//   - An incarnation is one life of a node, until it stops or is declared down. Its number grows with each life.
 //   - A node is empty if its data directory holds no cluster. It stays fresh from an empty start until it has found other members.
 //   - To call a node is to try to link to it. Members keep calling a member that is away, so a node that has lost its disk learns of its
 //     old cluster from its callers. A caller claims the node if the caller's cluster still counts the node as a member.
 //   - A cluster is recovered without some nodes when an operator has declared them lost and has rebuilt the cluster from one survivor
 //     ('warren recover'). Those nodes are excluded until they join again with an empty disk.
+//
+// For the other terms, see [state.NodeIncarnation] and [warren/dataplane/link].
 package membership
 
 import (
@@ -72,8 +72,7 @@ type Config struct {
 	RecoverCommand string
 	// ContactWait is how long a node that has started empty waits for its old cluster to connect to it, before it forms a new one.
 	ContactWait time.Duration
-	// Renew, if not nil, asks for a new incarnation (life) of the node, because the current one's number was already used with another
-	// disk.
+	// Renew, if not nil, asks for a new incarnation of the node, because the current one's number was already used with another disk.
 	Renew func()
 	// Forget removes a node that is not up from the cluster. It is not an error if the node is not a member.
 	Forget func(ctx context.Context, node string) error

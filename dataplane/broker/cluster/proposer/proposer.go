@@ -1,9 +1,8 @@
 // Package proposer changes the metadata for clients and operators. A change is visible on every reachable node before its author gets the
 // answer, so a client that continues through another node finds what it has created (docs/design/metadata.md, Reads and writes).
 //
-// The metadata are the cluster's definitions and state, which the nodes replicate by Raft, and an index names an entry of the Raft log. A
-// node that has lost contact with the majority pauses after a short time: it closes its clients. Until then it serves them by outdated
-// metadata.
+// An index names an entry of the Raft log. A node that has lost contact with the majority pauses after a short time: it closes its clients.
+// Until then it serves them by outdated metadata.
 package proposer
 
 import (
@@ -69,7 +68,7 @@ type Config struct {
 	Metadata Metadata
 	Nodes    Nodes
 	Links    Links
-	// Up returns the context of the node's current incarnation (life), or nil while the node takes no part in its cluster.
+	// Up returns the context of the node's current incarnation, or nil while the node takes no part in its cluster.
 	Up func() context.Context
 	// EnforceRevocations returns when this node has enforced on its clients all revocations of permissions that it has applied so far.
 	EnforceRevocations func(context.Context) error

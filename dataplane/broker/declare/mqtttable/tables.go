@@ -4,9 +4,9 @@
 // A message in the table of retained messages is stored as it was published. One in the table of sessions has one more header,
 // whose bytes are the format's version, the queue.Change, flags, and the key.
 //
-// A table is an internal queue that keeps the last message for each key, its row. A message that is published to a table is a change of a
-// row: it may replace or delete the row, hold a message such as a client's will for later, or release a held message for routing
-// (queue.Change).
+// A row is the last message that a table ([warren/metadata/state.IsTable]) has for one key. A message that is published to a table is a
+// change of a row: it may replace or delete the row, hold a message such as a client's will for later, or release a held message for
+// routing (queue.Change).
 package mqtttable
 
 import (

@@ -57,7 +57,7 @@ type Config struct {
 	Log     *slog.Logger
 	Store   Store
 	Links   Links
-	// Up reports whether the cluster counts an incarnation (life) of a peer as up.
+	// Up reports whether the cluster counts an incarnation of a peer as up.
 	Up func(link.PeerID) bool
 	// Memory and DiskFree are the limits, until an operator sets others.
 	Memory, DiskFree config.Limit

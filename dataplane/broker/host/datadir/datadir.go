@@ -21,8 +21,7 @@ import (
 // format is the version of the data directory's layout. A node refuses a directory of a newer one.
 const format = 1
 
-// Identity is what a data directory remembers of its node, in the file "node". An incarnation is one life of the node as a member of its
-// cluster, and has a number that grows.
+// Identity is what a data directory remembers of its node, in the file "node".
 type Identity struct {
 	Format      int    `json:"format"`
 	Node        string `json:"node"`

@@ -21,8 +21,8 @@ type Member struct {
 	Node    string `json:"node"`
 	Address string `json:"address"`
 	Voter   bool   `json:"voter"`
-	// Incarnation is the member's newest incarnation (life) that the metadata knew. The node reports it to a member that checks whether its
-	// own disk is outdated.
+	// Incarnation is the member's newest incarnation that the metadata knew. The node reports it to a member that checks whether its own
+	// disk is outdated.
 	Incarnation uint64 `json:"incarnation,omitempty"`
 }
 

@@ -13,8 +13,8 @@ import (
 	"warren/metadata/state"
 )
 
-// addressed is the result of routing a dead letter ("letter"): the message as it is published, the queues that it goes to, and the reasons
-// why it does not reach others.
+// addressed is the result of routing a dead letter: the message as it is published, the queues that it goes to, and the reasons why it does
+// not reach others.
 type addressed struct {
 	message message.Message
 	targets []backingqueue.ID
@@ -54,8 +54,8 @@ func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 		o.scratch = new(exchange.Scratch)
 	}
 	o.scratch.Pick = l.Position.Epoch<<32 ^ l.Position.Seq // so that an exchange that picks one queue picks the same for the next master
-	// Released marks the messages of an MQTT table (the internal queue that holds wills and messages with QoS 2), and Due those of a
-	// delayed exchange. Released implies Due, so it is tested first.
+	// Released marks the messages of an MQTT table (wills and messages with QoS 2), and Due those of a delayed exchange. Released implies
+	// Due, so it is tested first.
 	if to.Released {
 		return o.addressReleased(l, died)
 	}

@@ -17,6 +17,5 @@
 //   - A queue keeps its letters (DeadLetters.Keep) if they must not be dropped: they wait for a route and for room.
 //   - A loop is a group of queues that pass letters to each other without a consumer, by a time to live or a length limit.
 //   - A miss is a reason why a letter does not reach a queue.
-//   - An interval is the time between two calls of Outbox.Retry, and the outbox's unit of time. Other times are clock.Even, the
-//     broker's internal time in milliseconds.
+//   - An interval is the time between two calls of Outbox.Retry, and the outbox's unit of time. Other times are [clock.Even].
 package deadletter

@@ -11,10 +11,10 @@ import (
 	"warren/metadata/state"
 )
 
-// This file reports dead letters ("letters") that reach no queue in the queue's statistics, so that an operator learns of a dead letter
-// exchange that loses messages. These constants say how long the report lasts after the last dropped letter. Whether a letter would find a
-// route now can be tested, so that report ends as soon as the route exists, and may otherwise last long. Whether a target would accept a
-// letter cannot be tested, so that report is short.
+// This file reports dead letters that reach no queue in the queue's statistics, so that an operator learns of a dead letter exchange that
+// loses messages. These constants say how long the report lasts after the last dropped letter. Whether a letter would find a route now can
+// be tested, so that report ends as soon as the route exists, and may otherwise last long. Whether a target would accept a letter cannot be
+// tested, so that report is short.
 const (
 	unroutedFor = time.Hour
 	refusedFor  = time.Minute

@@ -16,8 +16,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Targets is this node's access to the queues that dead letters ("letters") go to. No method waits. The answer to Publish reaches the owner
-// of the Outbox, perhaps later and on another goroutine, and the owner passes it to Outbox.Answered.
+// Targets is this node's access to the queues that dead letters go to. No method waits. The answer to Publish reaches the owner of the
+// Outbox, perhaps later and on another goroutine, and the owner passes it to Outbox.Answered.
 type Targets interface {
 	// Route calls each for every queue that m goes to, published in a virtual host.
 	Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error

@@ -14,10 +14,10 @@ import (
 	"warren/metadata/state"
 )
 
-// This file keeps dead letters ("letters") from multiplying in a loop, a group of queues that dead-letter into each other without a
-// consumer. The ordinary check for cycles only keeps a letter out of the queues that this copy of the message has left. A loop would still
-// pass a message along every path without a cycle, so ten queues would make ten million letters of it. So a letter that would go to several
-// queues of a loop skips those that have had the message (mirroring.md, Loops of dead letters).
+// This file keeps dead letters from multiplying in a loop, a group of queues that dead-letter into each other without a consumer. The
+// ordinary check for cycles only keeps a letter out of the queues that this copy of the message has left. A loop would still pass a message
+// along every path without a cycle, so ten queues would make ten million letters of it. So a letter that would go to several queues of a
+// loop skips those that have had the message (mirroring.md, Loops of dead letters).
 
 const (
 	// mostSearched is how many addresses are tried to find out whether the letters of one target lead back.

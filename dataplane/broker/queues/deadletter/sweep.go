@@ -17,8 +17,8 @@ const (
 	MaxPositions = 4096
 )
 
-// Queues is a Sweeper's access to the queues. A source queue sends dead letters ("letters") to target queues, which remember each letter in
-// order to recognise a repeat.
+// Queues is a Sweeper's access to the queues. A source queue sends dead letters to target queues, which remember each letter in order to
+// recognise a repeat.
 type Queues interface {
 	// Masters returns the queues whose master is on this node.
 	Masters() []backingqueue.ID

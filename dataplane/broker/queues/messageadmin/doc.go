@@ -4,9 +4,8 @@
 // together with its epoch names one message for ever. So a step can be repeated at any later master, and never touches another message. The node that
 // the operator has asked runs the whole task, and checks the user's permissions before each step. The master keeps no state between two steps.
 //
-// The master is the copy of a queue that serves clients, and an epoch is one master's time in office. A position is a message's number in
-// its queue. An order is an operator's request to move or delete messages, and a hit is a message that a search has selected. A tool is a
-// command-line tool.
+// For masters, epochs and positions, see [state.Member], [state.Queue.Epoch] and [warren/dataplane/queue/protocol.Position]. An order is an
+// operator's request to move or delete messages, and a hit is a message that a search has selected. A tool is a command-line tool.
 //
 // # A search
 //

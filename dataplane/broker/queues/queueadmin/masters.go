@@ -1,15 +1,14 @@
 // Package queueadmin carries out operators' commands on queues anywhere in the cluster: it moves and promotes masters, rebalances them,
-// synchronises mirrors, adds and removes members, and collects the queues' statistics (figures).
+// synchronises mirrors, adds and removes members, and collects the queues' figures.
 //
-// [Masters] keeps no state of any queue. It reads a queue's record, which is its entry in the metadata, proposes commands, and asks the
-// nodes of the copies through [Copies]. The metadata and the master judge each step again, so an outdated record leads to a refusal. Only
-// one rebalancing runs on a node at a time.
+// [Masters] keeps no state of any queue. It reads a queue's record, proposes commands, and asks the nodes of the copies through [Copies].
+// The metadata and the master judge each step again, so an outdated record leads to a refusal. Only one rebalancing runs on a node at a
+// time.
 //
-// A queue's view is the list of its members that are up, and its epoch grows with each new master. A copy vouches for a queue that is down
-// if the record counts on it to have every confirmed message. A node is unavailable if it counts as up, but is silent or stopping. A node's
-// share is the number of masters that it has when they are spread evenly. An alteration changes the declaration of an existing queue. A
-// tombstone keeps a deleted queue or virtual host, so that it can be undeleted. A zone is an availability zone. A forecast (package
-// forecast) predicts what the loss of a node or a member would cost.
+// A node is unavailable if it counts as up, but is silent or stopping. A node's share is the number of masters that it has when they are
+// spread evenly. An alteration changes the declaration of an existing queue. A zone is an availability zone. A forecast (package forecast)
+// predicts what the loss of a node or a member would cost. For the other terms, see [state.Queue] (record, view, epoch),
+// [state.Queue.Vouches], [state.Tombstone] and [info.Figures].
 package queueadmin
 
 import (

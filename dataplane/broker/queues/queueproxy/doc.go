@@ -13,8 +13,8 @@
 //
 // Each publish that wants a confirm has a sequence number (seq) on its channel, and gets exactly one answer. A vote (confirmTally) gathers
 // the answers of its queues. A publish is held while a proxy has no room for it. A proxy is corked while it gathers a channel's publishes
-// and settlements into batches, until the channel flushes. To settle a delivery is to acknowledge, reject or return it. A letter is a dead
-// letter on its way to a target queue.
+// and settlements into batches, until the channel flushes. For the other terms, see [warren/dataplane/queue.Letter] and
+// [warren/dataplane/origin] (to settle).
 //
 // The lock order is Table.mu, Proxy.mu, Channel.mu. A Proxy holds its lock while it calls its Channel, the Channel's Receiver and the Node,
 // so these must not wait, and must not call the Proxy back.

@@ -1,8 +1,8 @@
 // Package relay carries messages between nodes for their clients: those of the queue protocol, between a queue's master and the proxies of
 // the queue on all nodes, and replies to a client of another node (direct reply-to).
 //
-// A queue's master is the copy that serves clients, and a proxy represents the queue on a client's node. A link is the connection between
-// two nodes. It carries many flows, each with its own flow control, and a queue has one flow for each lane (kind of traffic).
+// A proxy represents a queue on a client's node. A link between two nodes carries many flows, each with its own flow control, and a queue
+// has one flow for each lane (kind of traffic).
 package relay
 
 import (
@@ -58,7 +58,7 @@ type Replies interface {
 	AwaitsReplies(name string) bool
 }
 
-// Endpoint is the relay's endpoint for one incarnation (life) of this node. It sends that incarnation's messages, and holds the receivers of
+// Endpoint is the relay's endpoint for one incarnation of this node. It sends that incarnation's messages, and holds the receivers of
 // incoming ones. Its methods may be called from any goroutine.
 type Endpoint struct {
 	Self    protocol.NodeID

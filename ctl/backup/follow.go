@@ -32,7 +32,7 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 	if err := s.Refresh(ctx); err != nil {
 		return nil, err
 	}
-	s.condenser.EvictUnused() // forgets the cached answers that the last round did not use
+	s.cache.EvictUnused() // forgets the cached answers that the last round did not use
 	c, b, err := newCreation(s.cluster, dir, o)
 	if err != nil {
 		return nil, err

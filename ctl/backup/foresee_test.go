@@ -28,7 +28,7 @@ func TestQueueBeyondTheSurveyKeepsItsSurplus(t *testing.T) {
 	name, limit := archive.Name{VHost: "/", Name: "q"}, new(int64(2))
 	node := nodeWithQueue{admin.BackupQueue{VHost: name.VHost, Name: name.Name, MaxLength: limit}}
 	var obstacles []string
-	r := newRestoration(&attempt{
+	r := newRestoreJob(&attempt{
 		RestoreOptions: RestoreOptions{Sealed: true, OnObstacle: func(text string) { obstacles = append(obstacles, text) }},
 		warned:         map[string]bool{},
 		cluster: &cluster{

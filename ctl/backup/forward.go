@@ -91,7 +91,7 @@ type forwarder struct {
 	run     *run
 	queues  *queueSet
 	objects *objectSet
-	filler  *queueWriter
+	writer  *queueWriter
 	targets *targetWatch
 	gaps    gaps
 	waits   []string // reports of what cannot run because of gaps
@@ -311,7 +311,7 @@ func (f *forwarder) awaitLetters(ctx context.Context) error {
 		if !retry.Sleep(ctx, retryPause) {
 			return ctx.Err()
 		}
-		if err := f.queues.repeatRounds(ctx, sending, failureTimeout, f.filler.count); err != nil {
+		if err := f.queues.repeatRounds(ctx, sending, failureTimeout, f.writer.count); err != nil {
 			return err
 		}
 		var sum uint64

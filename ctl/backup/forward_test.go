@@ -8,7 +8,7 @@ import (
 
 func TestMessagesWithoutSubscribersAreALossIfTheirTableIsRestoredAlone(t *testing.T) {
 	for only, losses := range map[string]int{"": 0, state.SessionTable: 1} {
-		r, q := newRestoration(&attempt{}), &destination{}
+		r, q := newRestoreJob(&attempt{}), &destination{}
 		r.Queue, q.Name.Name = only, state.SessionTable
 		r.forwarder.accountForLetters(q, RestoredQueue{Unrouted: 3})
 		if len(r.out.Losses) != losses || len(r.out.Notes) != 1-losses {

@@ -23,7 +23,7 @@ type RehearseOptions struct {
 // upstreams are checked, and not created. Whatever does not come back is among the result's Losses or Failures.
 func Rehearse(ctx context.Context, dir *archive.Dir, o RehearseOptions) (*RestoreResult, error) {
 	options := RestoreOptions{Selection: Selection{ID: o.ID}, Meter: o.Meter, Sealed: dir.IsStandby()}
-	r := newRestoration(&attempt{RestoreOptions: options, dir: dir, rehearsal: true})
+	r := newRestoreJob(&attempt{RestoreOptions: options, dir: dir, rehearsal: true})
 	r.targets.warnOfTarget = o.Warn
 	sh, err := r.findCandidates(dir)
 	if err != nil {

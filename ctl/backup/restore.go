@@ -129,8 +129,8 @@ type restoreJob struct {
 	endAfterReport bool         // the restore is complete, and its record is to be cleared after Report
 }
 
-// newRestoration creates the parts of a restore, which all share the attempt a.
-func newRestoration(a *attempt) *restoreJob {
+// newRestoreJob creates the parts of a restore, which all share the attempt a.
+func newRestoreJob(a *attempt) *restoreJob {
 	r := &restoreJob{attempt: a}
 	r.run = &run{attempt: a}
 	r.queues = &queueSet{attempt: a, run: r.run}
@@ -140,7 +140,7 @@ func newRestoration(a *attempt) *restoreJob {
 	r.limits = &limitCheck{attempt: a, queues: r.queues, objects: r.objects}
 	r.twinPlanner = &twinPlanner{attempt: a, run: r.run, queues: r.queues, objects: r.objects}
 	r.forwarder = &forwarder{
-		attempt: a, run: r.run, queues: r.queues, objects: r.objects, filler: r.queueWriter, targets: r.targets,
+		attempt: a, run: r.run, queues: r.queues, objects: r.objects, writer: r.queueWriter, targets: r.targets,
 	}
 	return r
 }
@@ -158,7 +158,7 @@ func Restore(ctx context.Context, dir *archive.Dir, o RestoreOptions) (*RestoreR
 	if err != nil {
 		return nil, err
 	}
-	return newRestoration(&attempt{RestoreOptions: o, dir: dir}).planAndExecute(ctx, sh)
+	return newRestoreJob(&attempt{RestoreOptions: o, dir: dir}).planAndExecute(ctx, sh)
 }
 
 // planAndExecute connects, plans the restore, carries it out unless it is a dry run, and makes the result.

@@ -31,9 +31,9 @@ var ErrOtherCluster = errors.New("another cluster answers at that address")
 
 // Site is a long-lived connection from a standby to a cluster. Unless a method says otherwise, only one goroutine may call it.
 type Site struct {
-	cluster   *cluster
-	condenser admin.CondensedCache
-	session   uint64 // the backup session that Reread uses
+	cluster *cluster
+	cache   admin.CondensedCache
+	session uint64 // the backup session that Reread uses
 	// lastCut is the moment of the last round, if that was complete.
 	lastCut time.Time
 }
@@ -88,14 +88,14 @@ func ConnectSite(ctx context.Context, dial Dial, id string, others map[string]st
 func (s *Site) condensingDial(dial Dial) Dial {
 	return func(ctx context.Context, node, address string) (Connection, error) {
 		conn, err := dial(ctx, node, address)
-		return condensing{conn, &s.condenser}, err
+		return condensing{conn, &s.cache}, err
 	}
 }
 
 // condensing is a connection whose calls go through an admin.CondensedCache where the request allows it.
 type condensing struct {
 	Connection
-	condenser *admin.CondensedCache
+	cache *admin.CondensedCache
 }
 
 // Call implements admin.Node.
@@ -103,7 +103,7 @@ func (c condensing) Call(ctx context.Context, request string, args any, row func
 	if ok, _ := admin.IsCondensable(request); !ok {
 		return c.Connection.Call(ctx, request, args, row)
 	}
-	// The condenser compares an answer with the last one of the same topic. A batch's first queue serves as the topic of that batch.
+	// The cache compares an answer with the last one of the same topic. A batch's first queue serves as the topic of that batch.
 	var topic string
 	switch r := args.(type) {
 	case snapshot.SurveyRequest:
@@ -111,7 +111,7 @@ func (c condensing) Call(ctx context.Context, request string, args any, row func
 	case snapshot.MarkRequest:
 		topic = fmt.Sprint(r.Targets[0].Queue)
 	}
-	return c.condenser.Call(ctx, c.Connection, topic, request, args, row)
+	return c.cache.Call(ctx, c.Connection, topic, request, args, row)
 }
 
 // Close ends the connections.

@@ -35,9 +35,9 @@ var errImportsStandardInput = &cliUsageError{"messages import reads standard inp
 // the queue's length limit, so that the import does not push older messages out.
 type importer struct {
 	*messagesCall
-	maxSize  int64
-	room     *selection.Room      // room as last measured, minus what was sent since; nil: no limit
-	patience selection.RoomWaiter // decides how long to wait for consumers to make room
+	maxSize    int64
+	room       *selection.Room      // room as last measured, minus what was sent since; nil: no limit
+	roomWaiter selection.RoomWaiter // decides how long to wait for consumers to make room
 
 	batch    []selection.Content
 	lines    []int // input line number of each message in batch
@@ -129,7 +129,7 @@ func (im *importer) reserveRoom(ctx context.Context, line int, size int64) error
 	// A queue that refuses publishes when full needs no reservation: its answer identifies the refused lines.
 	take := func() bool { return im.room.Take(size) || im.room.Refuses }
 	// Pause is 0 if there is enough room, if no consumer makes more, or if the wait has timed out.
-	if im.patience.Pause(im.room, size, time.Now()) == 0 && take() {
+	if im.roomWaiter.Pause(im.room, size, time.Now()) == 0 && take() {
 		return nil
 	}
 	if err := im.flush(ctx); err != nil {
@@ -142,7 +142,7 @@ func (im *importer) reserveRoom(ctx context.Context, line int, size int64) error
 			return errorf(exitTempFail, "%s\n%s", admin.TextOf(err), known)
 		}
 		im.room = now.Room
-		pause := im.patience.Pause(im.room, size, time.Now())
+		pause := im.roomWaiter.Pause(im.room, size, time.Now())
 		if pause == 0 {
 			break
 		}

@@ -49,7 +49,7 @@ func (n *Node) RefreshRights(ctx context.Context) error {
 // stall the node may have been declared down, and commands that revoke permissions have then completed without waiting for it.
 type stallGuard struct {
 	inc           *incarnation
-	question      retry.Coalescer
+	coalescer     retry.Coalescer
 	confirmedUpAt atomic.Int64 // when the incarnation was last known to be up, by the detector's clock
 	asking        atomic.Bool  // confirmedUp has started a goroutine that is asking the leader
 }
@@ -62,7 +62,7 @@ const leaderRetryPause = 100 * time.Millisecond
 func (g *stallGuard) await(ctx context.Context) {
 	n := g.inc.node
 	for woke := n.detector.AwakeSince(); g.confirmedUpAt.Load() < int64(woke) && ctx.Err() == nil; {
-		_ = g.question.Ask(ctx, func() bool { return g.confirmedUpAt.Load() >= int64(woke) }, func() error { return g.ask(ctx) })
+		_ = g.coalescer.Ask(ctx, func() bool { return g.confirmedUpAt.Load() >= int64(woke) }, func() error { return g.ask(ctx) })
 	}
 }
 

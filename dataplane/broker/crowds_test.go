@@ -201,7 +201,7 @@ func TestConsumersWithoutAPrefetchWaitWhileMemoryIsShort(t *testing.T) {
 			}
 			home.publish("other", "served")
 			at.memory.Store(1400 << 20)
-			until(t, "the brake is on", at.Alarms.Pools.Brake.Full)
+			until(t, "the throttle is on", at.Alarms.Pools.UnackedThrottle.Full)
 			hoarded := at.client().consume("q")
 			count := func() (got int) {
 				for {

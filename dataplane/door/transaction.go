@@ -21,7 +21,7 @@ const (
 // raise the alarm that keeps their own commit from being read. One goroutine at a time uses a TxBuffer, and ends it with Commit or Drop.
 type TxBuffer struct {
 	channel *Channel
-	shelf   incoming.TxAccount // counts the memory of newest, and keeps the older messages in the spool
+	account incoming.TxAccount // counts the memory of newest, and keeps the older messages in the spool
 	newest  []postponed        // the messages in memory, which follow those in the spool
 	count   int
 }
@@ -47,7 +47,7 @@ func (p *postponed) cost() int64 {
 
 // NewTxBuffer returns an empty store for the messages of a new transaction.
 func (ch *Channel) NewTxBuffer() TxBuffer {
-	return TxBuffer{channel: ch, shelf: ch.client.Bodies.NewTxAccount()}
+	return TxBuffer{channel: ch, account: ch.client.Bodies.NewTxAccount()}
 }
 
 // Len is how many messages were added.
@@ -59,8 +59,8 @@ func (p *TxBuffer) Add(a AcceptedMessage, notes ...string) error {
 	m := postponed{a.publish, a.ttl, a.impersonates, notes}
 	p.newest = append(p.newest, m)
 	p.count++
-	p.shelf.Count(m.cost())
-	if p.shelf.ShouldSpool() && !p.spool() && p.shelf.IsOverLimit() {
+	p.account.Count(m.cost())
+	if p.account.ShouldSpool() && !p.spool() && p.account.IsOverLimit() {
 		return Errorf(PreconditionFailed, "the node has neither memory nor disk space for the open transactions; "+
 			"commit more often, or free disk space")
 	}
@@ -75,12 +75,12 @@ func (p *TxBuffer) spool() bool {
 		for ; n < len(p.newest) && cost < recordBytes; n++ {
 			cost += p.newest[n].cost()
 		}
-		if !p.shelf.HasSpoolRoom(cost) || !p.putRecord(p.newest[:n]) {
+		if !p.account.HasSpoolRoom(cost) || !p.putRecord(p.newest[:n]) {
 			return false
 		}
 		clear(p.newest[:n])
 		p.newest = p.newest[n:]
-		p.shelf.Count(-cost)
+		p.account.Count(-cost)
 	}
 	p.newest = nil
 	return true
@@ -97,16 +97,16 @@ func (p *TxBuffer) putRecord(run []postponed) bool {
 	last.Body = nil
 	err := encoder.Encode(run)
 	last.Body = body
-	return err == nil && p.shelf.Put(rest.Bytes(), body)
+	return err == nil && p.account.Put(rest.Bytes(), body)
 }
 
 // takeRecord reads the oldest record back from the spool. It waits while an alarm blocks the connection.
 func (p *TxBuffer) takeRecord() (run []postponed, err error) {
 	p.channel.Flush()
-	parts, err := p.shelf.Take(p.admit)
+	parts, err := p.account.Take(p.admit)
 	for errors.Is(err, incoming.ErrAlarm) {
 		p.channel.client.AwaitAlarm()
-		parts, err = p.shelf.Take(p.admit)
+		parts, err = p.account.Take(p.admit)
 	}
 	if err == nil {
 		err = msgpack.NewDecoder(bytes.NewReader(parts[0])).Decode(&run) // the spool has checked that these are our bytes
@@ -146,7 +146,7 @@ func (p *TxBuffer) Commit(publish func(a AcceptedMessage, notes []string) error)
 		}
 		return nil
 	}
-	for p.shelf.HasSpooled() {
+	for p.account.HasSpooled() {
 		run, err := p.takeRecord()
 		if err == nil {
 			err = publishAll(run)
@@ -160,6 +160,6 @@ func (p *TxBuffer) Commit(publish func(a AcceptedMessage, notes []string) error)
 
 // Drop discards the remaining messages.
 func (p *TxBuffer) Drop() {
-	p.shelf.Free()
+	p.account.Free()
 	p.newest = nil
 }

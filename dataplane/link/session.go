@@ -59,8 +59,8 @@ type session struct {
 	flushDeferred bool
 	late          *time.Timer
 	waiting       *fair.Scheduler // the scheduler, which shares the link among the flows
-	pace          fair.WriteSizer
-	writeSize     int                    // bytes per write, as the pace and the bytes in flight allow
+	sizer         fair.WriteSizer
+	writeSize     int                    // bytes per write, as the sizer and the bytes in flight allow
 	nextID        uint64                 // for numbering this node's calls
 	calls         map[uint64]chan answer // the calls that await their answers, by ID
 }

@@ -103,7 +103,7 @@ func (s *session) take(most int, full bool) (batch outgoing, drained []Flow, sha
 	if s.closing && !s.flush {
 		return batch, nil, 0, true
 	}
-	if size := min(most, s.pace.WriteSize()); size != s.writeSize {
+	if size := min(most, s.sizer.WriteSize()); size != s.writeSize {
 		s.writeSize = size
 		s.waiting.SetTurn(size / 2)
 	}
@@ -173,7 +173,7 @@ func (s *session) writeLoop() error {
 			return nil
 		}
 		last = time.Time{}
-		s.resetPace()
+		s.resetSizer()
 		s.rest(full, keepalive.C)
 	}
 }
@@ -302,7 +302,7 @@ func (s *session) renewWriteDeadline() {
 func (s *session) recordWrite(size int, took time.Duration) {
 	s.t.sent.Add(uint64(size))
 	s.mu.Lock()
-	enough := s.pace.Wrote(size, took.Nanoseconds())
+	enough := s.sizer.Wrote(size, took.Nanoseconds())
 	s.mu.Unlock()
 	if !enough {
 		return
@@ -312,20 +312,20 @@ func (s *session) recordWrite(size int, took time.Duration) {
 		delivered = deliveryRate(tcp)
 	}
 	s.mu.Lock()
-	before := s.pace.WriteSize()
-	s.pace.Adapt(delivered)
-	now := s.pace.WriteSize()
+	before := s.sizer.WriteSize()
+	s.sizer.Adapt(delivered)
+	now := s.sizer.WriteSize()
 	s.mu.Unlock()
 	if now != before {
 		s.limitUnsent(now)
 	}
 }
 
-// resetPace tells the pace that the writer has run out of frames, so that the present measurement is discarded.
-func (s *session) resetPace() {
+// resetSizer tells the sizer that the writer has run out of frames, so that the present measurement is discarded.
+func (s *session) resetSizer() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pace.Idle()
+	s.sizer.Idle()
 }
 
 // limitUnsent limits the bytes that the kernel accepts and has not sent yet, because urgent frames cannot overtake those.

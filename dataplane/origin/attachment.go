@@ -130,7 +130,7 @@ type consumer struct {
 	args    Consume
 	active  bool   // the master has accepted the consumer
 	pending uint64 // the ID of its consume call, until that is answered
-	turn    protocol.ConsumerRank
+	rank    protocol.ConsumerRank
 	// untaken counts the deliveries that the channel has yet to pass on, and creditToGrant the credit that has yet to be granted to the
 	// master. Together with the master's own credit and the deliveries in flight they add up to the window. So creditToGrant is negative
 	// while untaken alone exceeds the window.

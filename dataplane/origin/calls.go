@@ -242,7 +242,7 @@ func (c *consumer) wire() protocol.Consumer {
 	return protocol.Consumer{
 		ID: c.id, Call: c.pending, Tag: c.args.Tag, Prefetch: c.args.Prefetch, NoAck: c.args.NoAck,
 		Exclusive: c.args.Exclusive, Priority: c.args.Priority, Args: c.args.Args, Connection: c.ch.key.Connection, Channel: c.ch.key.Channel,
-		Rank: c.turn, Credited: c.args.Credited, Quota: c.allowed - min(c.allowed, c.receivedBeforeSession),
+		Rank: c.rank, Credited: c.args.Credited, Quota: c.allowed - min(c.allowed, c.receivedBeforeSession),
 	}
 }
 

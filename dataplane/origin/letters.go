@@ -19,7 +19,7 @@ type letter struct {
 	ref          uint64 // the short number that stands for id in messages to the master
 	id           backingqueue.OriginID
 	message      message.Message
-	turn         FanOutPermit // its permit to be in flight, if the message goes to many queues; see turns.go
+	turn         FanOutPermit // its permit to be in flight, if the message goes to many queues; see fanout.go
 	done         bool         // answered; its origin stays open until CloseLetter
 	tried        bool         // it may have been sent to a master before
 	kept         bool         // its source keeps it if it is refused

@@ -25,7 +25,7 @@ func (a *Attachment) newOrigin(ch *channel) *originState {
 }
 
 // sendPending sends waiting messages as far as the link has room: first dead letters, which need no credit, then publishes while there is
-// credit, oldest first. A message that goes to many queues needs a turn (turns.go), and blocks those behind it while it waits for one.
+// credit, oldest first. A message that goes to many queues needs a turn (fanout.go), and blocks those behind it while it waits for one.
 func (a *Attachment) sendPending() {
 	if a.state != open {
 		return

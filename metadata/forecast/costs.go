@@ -77,10 +77,10 @@ func (o Outcome) Costs() []string {
 }
 
 // subject names the queues as the subject of a clause: one queue by its name, and several by their number and an example.
-func subject(fates []QueueOutcome) string {
-	first := fates[0].Before
-	if len(fates) == 1 {
+func subject(outcomes []QueueOutcome) string {
+	first := outcomes[0].Before
+	if len(outcomes) == 1 {
 		return fmt.Sprintf("queue '%s' in vhost '%s'", first.Name, first.Vhost)
 	}
-	return fmt.Sprintf("%d queues, such as '%s' in vhost '%s',", len(fates), first.Name, first.Vhost)
+	return fmt.Sprintf("%d queues, such as '%s' in vhost '%s',", len(outcomes), first.Name, first.Vhost)
 }

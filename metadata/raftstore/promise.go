@@ -43,7 +43,7 @@ func (s *Store) promiseDuration(node string) time.Duration {
 
 // heldPromise is a node's record of the promise that it holds. until is the end of that promise, by Config.Clock.
 type heldPromise struct {
-	question retry.Coalescer // lets concurrent callers share one request to the leader
+	coalescer retry.Coalescer // lets concurrent callers share one request to the leader
 
 	mu        sync.Mutex
 	begun     uint64 // number of catch-ups begun
@@ -67,7 +67,7 @@ func (s *Store) Refresh(ctx context.Context) error {
 	t.mu.Lock()
 	before := t.begun
 	t.mu.Unlock()
-	return t.question.Ask(ctx, func() bool { return s.isRefreshed(before) }, func() error { return s.askPromise(ctx) })
+	return t.coalescer.Ask(ctx, func() bool { return s.isRefreshed(before) }, func() error { return s.askPromise(ctx) })
 }
 
 // HasReadLease reports whether Refresh would return at once.
@@ -117,7 +117,7 @@ func (s *Store) renewPromises() {
 		if serves && s.promiseIsUseful(wanted) {
 			next = time.Now().Add(holderDuration(wanted) / 2)
 			ctx, cancel := context.WithTimeout(s.ctx, wanted) // a promise that came later would have expired
-			_ = s.heldPromise.question.Ask(ctx, func() bool { return false }, func() error { return s.askPromise(ctx) })
+			_ = s.heldPromise.coalescer.Ask(ctx, func() bool { return false }, func() error { return s.askPromise(ctx) })
 			cancel()
 		}
 		if !retry.Sleep(s.ctx, time.Until(next)) {

@@ -25,8 +25,8 @@ type verifications struct {
 
 // confirmation is the newest answer of a voter.
 type confirmation struct {
-	question retry.Coalescer
-	last     atomic.Pointer[confirmed]
+	coalescer retry.Coalescer
+	last      atomic.Pointer[confirmed]
 }
 
 // confirmed records that a voter was still in term after the verification with the number begun had started.
@@ -95,7 +95,7 @@ func (s *Store) voterConfirmsTerm(ctx context.Context, voter Member, wanted conf
 		last := c.last.Load()
 		return last != nil && last.term == wanted.term && last.begun >= wanted.begun
 	}
-	return c.question.Ask(ctx, answered, func() error {
+	return c.coalescer.Ask(ctx, answered, func() error {
 		begun, header := s.verifications.begun.Load(), s.header()
 		var resp raft.AppendEntriesResponse
 		err := s.trans.appendEntries(raft.ServerID(voter.Name), raft.ServerAddress(voter.Addr),

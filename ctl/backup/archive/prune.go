@@ -14,8 +14,8 @@ import (
 )
 
 // This file prunes a backup directory. It goes through the backups from the newest to the oldest, and keeps the newest complete ones. An
-// older backup is retained all the same if it is the last one with the messages of some queue. A backup is "surpassed" if it was made from
-// data directories that were behind an earlier backup (surpass.go).
+// older backup is retained all the same if it is the last one with the messages of some queue. A backup is "regressed" if it was made from
+// data directories that were behind an earlier backup (regressed.go).
 
 // Retention says which backups are kept. It applies separately to each cluster and each selection of virtual hosts.
 type Retention struct {
@@ -227,7 +227,7 @@ func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *PruneResult) bool
 	defer s.applyExpired(b)
 	recent := s.complete < r.Keep
 	missingNames := b.missingNames()
-	surpassed := d.FindEarlierAhead(b, nil)
+	regressed := d.FindEarlierAhead(b, nil)
 	var damage error
 	var last []Name // the queues for which no newer backup can replace b
 	for i := range b.Queues {
@@ -240,11 +240,11 @@ func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *PruneResult) bool
 		if err != nil {
 			damage = err
 		}
-		// b has at most a part of the queue: its data files are damaged, its manifest lists the queue as missing, or b is surpassed.
-		if err != nil || missingNames[q.Name] || surpassed != nil {
+		// b has at most a part of the queue: its data files are damaged, its manifest lists the queue as missing, or b is regressed.
+		if err != nil || missingNames[q.Name] || regressed != nil {
 			if !s.whole[q.ID] && !s.partly[q.ID] && d.hasReadableBlock(q) {
 				last = append(last, q.Name)
-				s.partly[q.ID] = surpassed == nil // if b is surpassed, an earlier backup has more of the queue
+				s.partly[q.ID] = regressed == nil // if b is regressed, an earlier backup has more of the queue
 			}
 			continue
 		}
@@ -254,8 +254,8 @@ func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *PruneResult) bool
 		s.whole[q.ID] = true
 	}
 	switch {
-	case recent && surpassed != nil:
-		p.Regressed = append(p.Regressed, surpassed)
+	case recent && regressed != nil:
+		p.Regressed = append(p.Regressed, regressed)
 	case recent && b.Complete() && damage != nil:
 		p.Damaged = append(p.Damaged, fmt.Errorf("backup %s does not count: %w", b.ID, damage))
 	case recent && b.Complete():

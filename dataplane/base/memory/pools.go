@@ -30,7 +30,7 @@ type Pools struct {
 	// HTTP counts the large responses of the HTTP API that contain messages.
 	HTTP *Pool
 
-	Brake UnackedThrottle
+	UnackedThrottle UnackedThrottle
 }
 
 const (
@@ -53,26 +53,26 @@ const (
 	NoMoreUnacked
 )
 
-// UnackedThrottle stops deliveries to consumers with UnackedLimit or more unacknowledged ones. The node turns this brake on when its memory
-// keeps growing during a memory alarm. A consumer without a prefetch limit could otherwise exhaust the memory, because the records of
-// unacknowledged deliveries cannot be moved to disk, and no other pool counts them. The brake is implemented as a pool that is either empty
-// (off) or full (on).
+// UnackedThrottle stops deliveries to consumers with UnackedLimit or more unacknowledged ones. The node turns this throttle on when its
+// memory keeps growing during a memory alarm. A consumer without a prefetch limit could otherwise exhaust the memory, because the records
+// of unacknowledged deliveries cannot be moved to disk, and no other pool counts them. The throttle is implemented as a pool that is either
+// empty (off) or full (on).
 type UnackedThrottle struct{ *Pool }
 
-const brakeSize = 1 << 40
+const throttleSize = 1 << 40
 
-// NewUnackedThrottle makes a brake that is off.
-func NewUnackedThrottle() UnackedThrottle { return UnackedThrottle{NewPool(brakeSize)} }
+// NewUnackedThrottle makes a throttle that is off.
+func NewUnackedThrottle() UnackedThrottle { return UnackedThrottle{NewPool(throttleSize)} }
 
-// Set turns the brake on or off, and reports whether that changed it. Calls must not overlap.
+// Set turns the throttle on or off, and reports whether that changed it. Calls must not overlap.
 func (b UnackedThrottle) Set(on bool) bool {
-	switch was := b.Used() >= brakeSize; {
+	switch was := b.Used() >= throttleSize; {
 	case on == was:
 		return false
 	case on:
-		b.Add(brakeSize)
+		b.Add(throttleSize)
 	default:
-		b.Release(brakeSize)
+		b.Release(throttleSize)
 	}
 	return true
 }

@@ -149,7 +149,7 @@ func (f *Flow) Run(ctx context.Context) error {
 	defer r.dropUnansweredObserved()
 	r.held = f.Source.OpenWindow()
 	defer r.held.Close()
-	r.kept.shelf = r.held.NewDiskBuffer()
+	r.kept.diskBuffer = r.held.NewDiskBuffer()
 	defer r.forgetKept()
 	r.alarm.source, r.queueKeeper = r.held, keep
 	keep.consuming.Store(r.held) // from now on, a call on its connection would let deliveries past the window
@@ -244,7 +244,7 @@ func (r *run) subscribe() error {
 	if r.consumer == tag {
 		tag = ""
 	}
-	r.kept.sinceSubscribe, r.kept.allowedBytes = 0, r.kept.shelvedBytes
+	r.kept.sinceSubscribe, r.kept.allowedBytes = 0, r.kept.bufferedBytes
 	tag, err := r.Source.Consume(r.Queue, tag, r.prefetch, r.consumerArguments())
 	if err != nil {
 		return fmt.Errorf("consume queue '%s' at the source: %w", r.Queue, err)

@@ -15,8 +15,8 @@ import (
 )
 
 // A run, which moves messages from a source queue to a destination, can keep the messages that the destination cannot route, and go on with
-// those behind them. A kept message stays unacknowledged at the source. The run stores a copy in a temporary file, the shelf, and publishes
-// the copies again in periodic rounds.
+// those behind them. A kept message stays unacknowledged at the source. The run stores a copy in a temporary file (diskBuffer), and
+// publishes the copies again in periodic rounds.
 
 // Unroutable says what a run in the mode on-confirm does with a message that reaches no queue at the destination.
 type Unroutable uint8
@@ -52,27 +52,27 @@ type keptMessage struct {
 	bodySum       uint32
 	exchange, key string
 	resume        StreamPosition
-	shelved       amqpclient.BufferedMessage
-	// inWindow holds the message itself if it could not be put on the shelf. It then keeps its room in the run's memory window.
+	buffered      amqpclient.BufferedMessage
+	// inWindow holds the message itself if it could not be put in the disk buffer. It then keeps its room in the run's memory window.
 	inWindow *OutgoingMessage
 	arrived  bool
 }
 
 // keptMessages is the state of a run that keeps unroutable messages.
 type keptMessages struct {
-	shelf *amqpclient.DiskBuffer
+	diskBuffer *amqpclient.DiskBuffer
 	// all holds the kept messages in the order of their delivery. The first one has not reached the destination yet. Later ones that have
 	// are removed when their round ends.
 	all   []*keptMessage
 	count int // how many have not reached the destination
-	// shelvedBytes and windowBytes are the sizes of the messages on the shelf and in the window.
-	shelvedBytes, windowBytes int64
+	// bufferedBytes and windowBytes are the sizes of the messages in the disk buffer and in the window.
+	bufferedBytes, windowBytes int64
 	// toAcknowledge are the tags of the messages that have arrived, until the source is told.
 	toAcknowledge []uint64
 
 	// sinceSubscribe counts the messages that were kept since the present consumer began. They use up its prefetch.
 	sinceSubscribe int
-	// allowedBytes is the extra allowance for shelved messages that the present consumer's prefetch in bytes includes.
+	// allowedBytes is the extra allowance for buffered messages that the present consumer's prefetch in bytes includes.
 	allowedBytes int64
 
 	round      *round // nil during a pause
@@ -144,9 +144,9 @@ func (r *run) keep(tag uint64, l OutgoingMessage) error {
 	if r.Attach != nil { // a broker of AMQP 1.0 may route by any part of a message
 		m.route = tag
 	}
-	var shelved bool
-	if m.shelved, shelved = k.shelf.Put(l.Content); shelved {
-		k.shelvedBytes += m.size
+	var buffered bool
+	if m.buffered, buffered = k.diskBuffer.Put(l.Content); buffered {
+		k.bufferedBytes += m.size
 		r.release(l)
 	} else {
 		m.inWindow = &l
@@ -189,9 +189,9 @@ func (r *run) needsNewConsumer() bool {
 		return false
 	}
 	step := r.held.Size() / 4
-	// The prefetch in bytes is out of date if the shelved bytes exceed its allowance by a quarter of the window, or have fallen to half of
+	// The prefetch in bytes is out of date if the buffered bytes exceed its allowance by a quarter of the window, or have fallen to half of
 	// a large allowance.
-	byteLimitIsOff := k.shelvedBytes-k.allowedBytes >= step || k.allowedBytes >= step && k.shelvedBytes <= k.allowedBytes/2
+	byteLimitIsOff := k.bufferedBytes-k.allowedBytes >= step || k.allowedBytes >= step && k.bufferedBytes <= k.allowedBytes/2
 	due := 2*k.sinceSubscribe >= r.prefetch || byteLimitIsOff && r.limitsBytes()
 	return due && 2*r.transfer.InFlight() <= r.prefetch && !r.keptLimitReached() && !r.held.IsCongested()
 }
@@ -245,7 +245,7 @@ func (m *keptMessage) letter() (l OutgoingMessage, err error) {
 	if m.inWindow != nil {
 		l = *m.inWindow
 	} else {
-		l.Content, err = m.shelved.Read()
+		l.Content, err = m.buffered.Read()
 	}
 	l.Exchange, l.RoutingKey, l.kept = m.exchange, m.key, m
 	return l, err
@@ -288,8 +288,8 @@ func (r *run) noteRepublished(l OutgoingMessage, arrived bool) {
 		k.windowBytes -= m.size
 		r.release(*m.inWindow)
 	} else {
-		k.shelvedBytes -= m.size
-		k.shelf.Remove(m.shelved)
+		k.bufferedBytes -= m.size
+		k.diskBuffer.Remove(m.buffered)
 	}
 	m.arrived, m.inWindow, k.round.anyArrived = true, nil, true
 	k.count--
@@ -343,7 +343,7 @@ func (r *run) forgetKept() {
 			r.held.TakeBack(body)
 		}
 	}
-	r.kept.shelf.Close()
+	r.kept.diskBuffer.Close()
 	r.kept = keptMessages{}
 	r.reportKept()
 }

@@ -21,7 +21,7 @@ func (r *Recorder) Observe(index uint64, at time.Time, changes []state.Change) {
 	}
 	r.past.Events.Add(history.EventsFromChanges(index, at.UnixMilli(), changes)...)
 	if r.isAfterStart(at) {
-		r.tally.Apply(r.cfg.Node, changes)
+		r.counters.Apply(r.cfg.Node, changes)
 	}
 }
 
@@ -97,7 +97,7 @@ func (r *Recorder) followEvents() {
 				known, _ := about["at_least"].(int64)
 				lost = max(known, 1) // a loss of unknown size must not look like none
 			}
-			r.tally.Add(history.MessagesLost, uint64(lost))
+			r.counters.Add(history.MessagesLost, uint64(lost))
 		default:
 			return nil
 		}

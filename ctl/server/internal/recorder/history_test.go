@@ -30,8 +30,8 @@ func TestLostMessagesAreCountedOnTheirNode(t *testing.T) {
 			"at_least", int64(10))
 		lose("elsewhere", 5)
 		synctest.Wait()
-		if r.tally.Read()[history.MessagesLost] != 14 {
-			t.Errorf("the counts are %v, want 14 lost messages", r.tally.Read())
+		if r.counters.Read()[history.MessagesLost] != 14 {
+			t.Errorf("the counts are %v, want 14 lost messages", r.counters.Read())
 		}
 	})
 }

@@ -34,7 +34,7 @@ type Recorder struct {
 
 	past         *historystore.Store
 	clientSeries *series.Store
-	tally        *history.Counters // counts of events since began
+	counters     *history.Counters // counts of events since began
 	began        time.Time
 }
 
@@ -49,7 +49,7 @@ type Sources struct {
 
 // New returns a Recorder on which Observe can be called while the node is still being opened. All other methods need Attach first.
 func New(cfg launch.Config) *Recorder {
-	r := &Recorder{cfg: cfg, tally: history.NewCounters(), began: time.Now()}
+	r := &Recorder{cfg: cfg, counters: history.NewCounters(), began: time.Now()}
 	r.past = historystore.New(cfg.Node, r.began, seriesKinds())
 	r.clientSeries = series.New(series.PartID{Node: cfg.Node, Began: r.began.UnixMilli()}, nil, clientSeriesBytes)
 	r.ctx, r.cancel = context.WithCancel(context.Background())
@@ -85,7 +85,7 @@ func (r *Recorder) Handlers() []admin.Handler {
 
 // Counts returns the number of events of each kind since the node's start, and the time of its last loss of messages in Unix seconds.
 func (r *Recorder) Counts() (counts []admin.EventCount, lastLoss int64) {
-	for c, n := range r.tally.Read() {
+	for c, n := range r.counters.Read() {
 		counts = append(counts, admin.EventCount{Counter: c, Count: n})
 	}
 	return counts, r.past.Events.LastLoss(r.cfg.Node) / 1000

@@ -8,5 +8,5 @@
 //   - A buffer is the queue that a shovel declares at its source in order to read from an exchange. The buffer's name includes the site
 //     ([bridge.Site]). To retire a buffer is to move its remaining messages and delete it.
 //   - WholeQueue stands for src-delete-after = queue-length: the shovel ends after as many messages as its queue held at the start.
-//   - A position says how far a shovel has got. A bookmark is the file that holds the position of a static shovel.
+//   - A position says how far a shovel has got. An [OffsetStore] holds the position of a static shovel.
 package shovel

@@ -38,7 +38,7 @@ const (
 
 // position is a shovel's progress over all its attempts on this node: its offset in a source stream, and how many messages it has moved.
 type position struct {
-	// note replicates the position, or writes the bookmark of a static shovel. It may be nil.
+	// note replicates the position, or writes that of a static shovel to the OffsetStore. It may be nil.
 	note func(context.Context, state.Position) error
 	// assignment is the shovel's key in the node's StartedShovels.
 	assignment assignment

@@ -151,7 +151,7 @@ func withRunFunc(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 				progress.Warn("shovel has a setting without effect", errors.New(note))
 			}
 			if s.Type == Static && s.Source.Queue != nil {
-				s.openBookmark()
+				s.loadOffset()
 			}
 			// A shovel that has counted before, ahead of an edit or of a period without a majority, is treated as taken over.
 			if settings.WholeQueue && s.Type == Dynamic && s.Started.hasCountedBefore(s.position.assignment, s.Find) {

@@ -17,7 +17,7 @@ type rounds struct {
 
 // round is the state of one virtual host. begun and ended are the numbers of the last round that began and of the last that completed.
 type round struct {
-	question     retry.Coalescer
+	coalescer    retry.Coalescer
 	begun, ended atomic.Uint64
 	callers      int // guarded by rounds.mu
 }
@@ -28,7 +28,7 @@ func (all *rounds) share(ctx context.Context, vhost string, ask func()) {
 	r := all.enter(vhost)
 	defer all.leave(vhost, r)
 	before := r.begun.Load()
-	_ = r.question.Ask(ctx, func() bool { return r.ended.Load() > before }, func() error { // it fails only when ctx ends
+	_ = r.coalescer.Ask(ctx, func() bool { return r.ended.Load() > before }, func() error { // it fails only when ctx ends
 		number := r.begun.Add(1)
 		ask()
 		if ctx.Err() == nil {

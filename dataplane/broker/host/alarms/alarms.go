@@ -85,7 +85,7 @@ type Alarms struct {
 	planned      uint64        // the memory limit for which the pools are sized; guarded by measuring
 	headroom     atomic.Int64  // bytes that new clients may still take; see CheckHeadroom
 	refused      atomic.Uint64 // how many requests CheckHeadroom has refused
-	wakeBrake    chan struct{} // wakes runBrake, which slows deliveries during a memory alarm
+	wakeThrottle chan struct{} // wakes runUnackedThrottle, which slows deliveries during a memory alarm
 
 	mu               sync.Mutex
 	byNode           map[string]Set
@@ -108,7 +108,7 @@ func New(cfg Config) *Alarms {
 	a.Pools, a.measureTotal = cfg.Pools, func() uint64 { return Bytes(config.Limit{Relative: 1, Total: cfg.Memory.Total}) }
 	a.total.Store(a.measureTotal())
 	a.planned = a.MemoryLimit()
-	a.wakeBrake = make(chan struct{}, 1)
+	a.wakeThrottle = make(chan struct{}, 1)
 	a.Pager = outgoing.NewPager(outgoing.Config{
 		Pools: cfg.Pools, Disk: cfg.Spool, Log: cfg.Log, MemoryAlarm: func() bool { return a.Local()&Memory != 0 },
 	})
@@ -122,7 +122,7 @@ func (a *Alarms) Run(ctx context.Context) {
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
 	helpers.Go(func() { a.Pager.Run(ctx) })
-	helpers.Go(func() { a.runBrake(ctx) })
+	helpers.Go(func() { a.runUnackedThrottle(ctx) })
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -200,7 +200,7 @@ func (a *Alarms) measure() (hurry bool) {
 		a.headroom.Store(0)
 		a.Pager.Wake()
 		select {
-		case a.wakeBrake <- struct{}{}:
+		case a.wakeThrottle <- struct{}{}:
 		default:
 		}
 	}

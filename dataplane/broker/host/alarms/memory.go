@@ -73,7 +73,7 @@ func NewPools(watermark uint64) (pools memory.Pools) {
 	for _, p := range plan {
 		*p.pool(&pools) = memory.NewPool(p.bytes(watermark))
 	}
-	pools.Brake = memory.NewUnackedThrottle()
+	pools.UnackedThrottle = memory.NewUnackedThrottle()
 	return pools
 }
 
@@ -118,10 +118,10 @@ func admissionLimit(watermark, total uint64) uint64 {
 	return max(uint64(admissionShare*float64(total)), watermark+(total-watermark)/2)
 }
 
-// runBrake keeps the brake on while the node's memory is more than halfway from the watermark to the admission limit. The brake stops
-// deliveries to consumers with many unacknowledged messages. Deliveries are quick, so runBrake measures often, but only during a memory
-// alarm of this node itself (Local).
-func (a *Alarms) runBrake(ctx context.Context) {
+// runUnackedThrottle keeps the throttle on while the node's memory is more than halfway from the watermark to the admission limit. The
+// throttle stops deliveries to consumers with many unacknowledged messages. Deliveries are quick, so runUnackedThrottle measures often, but
+// only during a memory alarm of this node itself (Local).
+func (a *Alarms) runUnackedThrottle(ctx context.Context) {
 	for {
 		var again <-chan time.Time
 		on := false
@@ -131,7 +131,7 @@ func (a *Alarms) runBrake(ctx context.Context) {
 			on = err == nil && used > watermark/2+admissionLimit(watermark, a.total.Load())/2
 			again = time.After(fastInterval)
 		}
-		if changed := a.Pools.Brake.Set(on); changed && on {
+		if changed := a.Pools.UnackedThrottle.Set(on); changed && on {
 			a.cfg.Log.Warn("memory is short: consumers with many unacknowledged messages get no more; give them a prefetch",
 				"limit", memory.UnackedLimit)
 		} else if changed {
@@ -139,7 +139,7 @@ func (a *Alarms) runBrake(ctx context.Context) {
 		}
 		select {
 		case <-again:
-		case <-a.wakeBrake:
+		case <-a.wakeThrottle:
 		case <-ctx.Done():
 			return
 		}
@@ -190,9 +190,9 @@ func Bytes(l config.Limit) uint64 {
 func BodiesBytes(memoryLimit uint64) int64 { return int64(bodiesShare * float64(memoryLimit)) }
 
 // limitCollector configures the garbage collector for a watermark. Garbage may take a quarter of the watermark, but never so much that the
-// brake would come on.
+// throttle would come on.
 func (a *Alarms) limitCollector(watermark uint64) {
-	// above is the distance from the watermark to the admission limit. The brake comes on at half of that distance.
+	// above is the distance from the watermark to the admission limit. The throttle comes on at half of that distance.
 	above := max(admissionLimit(watermark, a.total.Load()), watermark) - watermark
 	a.cfg.Machine.SetGCThreshold(collectorLimit(watermark), min(watermark/4, above/2))
 }

@@ -28,7 +28,7 @@ type targetTrouble struct {
 	silent          bool
 	smallestRefused int64  // the size of the smallest body for which it had no room
 	beyond          string // says what limits the room, unless the target is simply full
-	patience        selection.RoomWaiter
+	roomWaiter      selection.RoomWaiter
 }
 
 func (r *run) troubleOf(target *state.Queue) *targetTrouble {
@@ -189,7 +189,7 @@ func (r *router) takeRoom(ctx context.Context, to *state.Queue, size int64) {
 		room = new(st.own) // only the queue's own limits count, not its exits
 	}
 	if !r.order.DryRun {
-		r.pause = r.troubleOf(to).patience.Pause(room, size, time.Now())
+		r.pause = r.troubleOf(to).roomWaiter.Pause(room, size, time.Now())
 	}
 	switch {
 	case r.pause > 0:

@@ -51,7 +51,7 @@ type forwarded struct {
 func (p *permits) pool(purpose int) *memory.Pool {
 	pools := &p.c.host.cfg.Pools
 	return [...]*memory.Pool{
-		forSmall: pools.Small, forLarge: pools.Large, forForwarded: pools.Forwarded, forUnackedState: pools.Brake.Pool, forSync: pools.Sync,
+		forSmall: pools.Small, forLarge: pools.Large, forForwarded: pools.Forwarded, forUnackedState: pools.UnackedThrottle.Pool, forSync: pools.Sync,
 	}[purpose]
 }
 

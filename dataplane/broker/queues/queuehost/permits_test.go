@@ -15,7 +15,7 @@ import (
 const poolSize = 1 << 20
 
 func deliveryPools() memory.Pools {
-	return memory.Pools{Small: memory.NewPool(poolSize), Large: memory.NewPool(poolSize), Forwarded: memory.NewPool(poolSize), Brake: memory.NewUnackedThrottle()}
+	return memory.Pools{Small: memory.NewPool(poolSize), Large: memory.NewPool(poolSize), Forwarded: memory.NewPool(poolSize), UnackedThrottle: memory.NewUnackedThrottle()}
 }
 
 func (n *node) wantDeliveries(when string, id backingqueue.ID, want int) {
@@ -114,15 +114,15 @@ func TestBrakeOfEitherNodeStopsAConsumerThatHoards(t *testing.T) {
 			a, b := w.nodes[0], w.nodes[1]
 			q := w.declare(a, "q")
 			w.fill(a, q, memory.UnackedLimit+5)
-			pools.Brake.Set(atMaster)
+			pools.UnackedThrottle.Set(atMaster)
 			atConsumer.Store(!atMaster)
 			b.consume(q, origin.Consume{Tag: "c"})
-			b.wantDeliveries("with the brake on", q, memory.UnackedLimit)
-			if !pools.Brake.Set(false) {
+			b.wantDeliveries("with the throttle on", q, memory.UnackedLimit)
+			if !pools.UnackedThrottle.Set(false) {
 				atConsumer.Store(false)
 				a.host.Resume(q)
 			}
-			b.wantDeliveries("with the brake off", q, 5)
+			b.wantDeliveries("with the throttle off", q, 5)
 		}, func(c *Config) {
 			c.Pools, c.QueueLimits.ConsumerCount = pools, 2*memory.UnackedLimit
 			c.IsBackpressured = func(_ string, _ backingqueue.ID, s memory.Shortage) bool {

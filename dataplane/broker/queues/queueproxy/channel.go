@@ -111,10 +111,10 @@ func (t *Table) NewInternalChannel(to Receiver) *Channel {
 // nil, some target has no room yet. The channel then holds this and later messages for that target. The caller should wait until wait is
 // closed, because nothing else limits the held messages.
 func (c *Channel) Publish(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
-	// A vote gathers the answers of several queues into one confirm. For the repeat of a partly refused message, openVote returns only the
-	// queues that lack the message.
+	// A tally gathers the answers of several queues into one confirm. For the repeat of a partly refused message, openTally returns only
+	// the queues that lack the message.
 	if seq != 0 && (len(targets) > 1 || c.resends != nil) {
-		targets = c.openVote(targets, seq, m)
+		targets = c.openTally(targets, seq, m)
 		if len(targets) == 0 {
 			c.to.Confirm([]uint64{seq}, true)
 		}

@@ -553,6 +553,6 @@ func TestNothingIsLeftBehind(t *testing.T) {
 		r.meta.Must(&state.DeleteQueue{Vhost: "/", Name: name})
 	}
 	if len(ch.confirmTallies) > 0 || r.table.find(a.ID()) != nil {
-		t.Errorf("%d votes are left, or the proxy of a deleted queue", len(ch.confirmTallies))
+		t.Errorf("%d tallies are left, or the proxy of a deleted queue", len(ch.confirmTallies))
 	}
 }

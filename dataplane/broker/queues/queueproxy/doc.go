@@ -11,7 +11,7 @@
 //	channel ── Publish, Consume, … ──> Channel ──> Proxy (queue 1) ──> Node.Send ──> queue process on the master's node
 //	                                          └──> Proxy (queue 2) ──> …
 //
-// Each publish that wants a confirm has a sequence number (seq) on its channel, and gets exactly one answer. A vote (confirmTally) gathers
+// Each publish that wants a confirm has a sequence number (seq) on its channel, and gets exactly one answer. A confirmTally gathers
 // the answers of its queues. A publish is held while a proxy has no room for it. A proxy is corked while it gathers a channel's publishes
 // and settlements into batches, until the channel flushes. For the other terms, see [warren/dataplane/queue.Letter] and
 // [warren/dataplane/origin] (to settle).

@@ -15,8 +15,9 @@ import (
 // maxPartial is how many partly refused messages a channel remembers: the largest prefetch count of a shovel.
 const maxPartial = math.MaxUint16
 
-// resends lets a publisher repeat a message that some of its queues refused, without a second copy in the others (amqp.Resends). Messages
-// with the same digest are interchangeable, so it does not matter which of them counts as the repeat.
+// resends lets a publisher repeat a message that some of its queues refused, without a second copy in the others
+// (amqpclient.SupportsResends). Messages with the same digest are interchangeable, so it does not matter which of them counts as the
+// repeat.
 type resends struct {
 	partial map[[sha256.Size]byte][][]*Proxy // by digest: for each partly refused message, the queues that have it
 	count   int
@@ -46,9 +47,9 @@ func (r *resends) note(v *confirmTally) {
 	}
 }
 
-// openVote begins a vote, which gathers the answers of all queues to the publish seq, and returns the targets to which the publish must go.
-// For the repeat of a partly refused message, those are only the queues that lack it.
-func (c *Channel) openVote(targets []*Proxy, seq uint64, m message.Message) []*Proxy {
+// openTally begins a tally, which gathers the answers of all queues to the publish seq, and returns the targets to which the publish must
+// go. For the repeat of a partly refused message, those are only the queues that lack it.
+func (c *Channel) openTally(targets []*Proxy, seq uint64, m message.Message) []*Proxy {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v := &confirmTally{}

@@ -35,7 +35,8 @@ type holder struct {
 // holdIfFull is called after a node has sent deliveries. If a pool is full, it asks that node to hold back. The node then queues for the
 // pool like this node's own queues, and is released when its turn comes.
 func (h *holds) holdIfFull(from link.PeerID, l *Endpoint) {
-	for i, pool := range [...]*memory.Pool{l.Pools.Small, l.Pools.Large, l.Pools.Brake.Pool} { // in the order of the bits of memory.Shortage
+	// The pools are in the order of the bits of memory.Shortage.
+	for i, pool := range [...]*memory.Pool{l.Pools.Small, l.Pools.Large, l.Pools.UnackedThrottle.Pool} {
 		if which := memory.NoRoomForSmall << i; pool.Full() && h.requestHold(from, which, true) {
 			// A request for 0 bytes only waits for its turn in the pool, and then lifts the hold.
 			pool.Enqueue(0, "queues on "+from.Node, func() { h.requestHold(from, which, false) })

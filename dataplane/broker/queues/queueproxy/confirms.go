@@ -8,7 +8,7 @@ import (
 	"warren/dataplane/origin"
 )
 
-// This file turns the answers of queues into confirms for a channel's publisher. A publish that went to several queues has a vote, which
+// This file turns the answers of queues into confirms for a channel's publisher. A publish that went to several queues has a tally, which
 // collects their answers. A repeat is a publish that the channel sends again after a queue has refused it. Repeats are numbered apart from
 // the channel's other publishes.
 
@@ -116,7 +116,7 @@ func (c *Channel) answered(p *Proxy, o *origin.Output, a answer) {
 	}
 }
 
-// count adds the answer of one queue to the vote on a publish. The result complete is true if all its queues have answered. The result all
+// count adds the answer of one queue to the tally of a publish. The result complete is true if all its queues have answered. The result all
 // is true if the publish is to be confirmed. It is called with mu held.
 func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
 	ok := a == answerTaken || (a == answerDeleted && c.confirmsDeleted(p))

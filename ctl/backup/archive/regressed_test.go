@@ -8,7 +8,7 @@ import (
 func TestOldDisksDisplaceNoBetterBackup(t *testing.T) {
 	for name, c := range map[string]struct {
 		rescue    func(*Backup)
-		surpassed bool
+		regressed bool
 	}{
 		"as far":               {func(*Backup) {}, false},
 		"further":              {func(b *Backup) { b.Queues[0].Next = 60 }, false},
@@ -28,12 +28,12 @@ func TestOldDisksDisplaceNoBetterBackup(t *testing.T) {
 			must(t, d.Commit(b))
 			all = append(all, b)
 		}
-		if got := d.FindEarlierAhead(all[2], nil); (got != nil) != c.surpassed {
-			t.Errorf("%s: surpassed is %v", name, got)
+		if got := d.FindEarlierAhead(all[2], nil); (got != nil) != c.regressed {
+			t.Errorf("%s: regressed is %v", name, got)
 		}
 		p, err := d.PruneTo(Retention{Keep: 1, DropLostQueues: true})
 		must(t, err)
-		if slices.Contains(p.Removed, all[0].ID) == c.surpassed {
+		if slices.Contains(p.Removed, all[0].ID) == c.regressed {
 			t.Errorf("%s: prune has removed %v of %s, %s and %s", name, p.Removed, all[0].ID, all[1].ID, all[2].ID)
 		}
 	}

@@ -53,8 +53,8 @@ func (b *OffsetStore) read(shovel string) (at state.Position, err error) {
 	return at, err
 }
 
-// openBookmark loads the position at which a static shovel stopped.
-func (s *shovel) openBookmark() {
+// loadOffset loads the position at which a static shovel stopped.
+func (s *shovel) loadOffset() {
 	if s.Offsets == nil {
 		return
 	}

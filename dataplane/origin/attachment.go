@@ -415,6 +415,6 @@ func (o *originState) mustNotEvict() bool {
 type keptPublish struct {
 	message message.Message
 	size    int64
-	turn    FanOutPermit
+	permit  FanOutPermit
 	void    bool // nacked, and kept only so that the numbers have no gap
 }

@@ -215,7 +215,7 @@ func (a *Attachment) reply(c *call, r *Reply) {
 // get that nobody waits for any more is requeued.
 func (a *Attachment) handleReply(m *protocol.Reply) {
 	if k := a.consumers[m.Consumer]; k != nil {
-		k.turn = m.Rank
+		k.rank = m.Rank
 	}
 	c := a.removeCall(m.ID)
 	if c == nil { // abandoned, or its channel is closed

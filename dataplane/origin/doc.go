@@ -22,7 +22,7 @@
 //     deliveries. The window is the credit at the beginning of a session. Room is how many bytes the link to the
 //     master takes now.
 //   - An open batch is a message in the outputs to which further items may still be added.
-//   - A turn is a permit to send a message that goes to many queues (fanout.go).
+//   - A [FanOutPermit] is a permit to send a message that goes to many queues (fanout.go).
 //   - In a planned move, the master passes its role on without a failure. It first sends the message Pause, and Resume if it stays after
 //     all. The methods Attachment.Pause and Attachment.Resume have nothing to do with these messages.
 //

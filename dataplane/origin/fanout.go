@@ -10,36 +10,36 @@ import (
 
 // FanOutPermits lets the attachments of a node take turns with such messages.
 type FanOutPermits interface {
-	// Take returns a turn for a message of that size, or 0 if the message has to wait. In that case Attachment.Resume is called later.
+	// Take returns a permit for a message of that size, or 0 if the message has to wait. In that case Attachment.Resume is called later.
 	Take(size int64) FanOutPermit
-	// End gives a turn back, because its message was answered.
+	// End gives a permit back, because its message was answered.
 	End(FanOutPermit)
 }
 
 // FanOutPermit is a permit to have one such message in flight to one queue.
 type FanOutPermit uint64
 
-// Resume sends the messages that have waited for a turn. It may cause outputs.
+// Resume sends the messages that have waited for a permit. It may cause outputs.
 func (a *Attachment) Resume() {
 	a.sendPending()
 	a.unblock()
 }
 
-// acquireTurn reports whether a message may be sent now. A message that goes to many queues needs a turn, which is stored
-// in *turn.
-func (a *Attachment) acquireTurn(m *message.Message, turn *FanOutPermit) bool {
+// acquirePermit reports whether a message may be sent now. A message that goes to many queues needs a permit, which is stored
+// in *permit.
+func (a *Attachment) acquirePermit(m *message.Message, permit *FanOutPermit) bool {
 	if !m.FansOut || a.cfg.FanOutPermits == nil {
 		return true
 	}
-	a.endTurn(turn) // a turn from an earlier session, if any
-	*turn = a.cfg.FanOutPermits.Take(protocol.Size(m))
-	return *turn != 0
+	a.endPermit(permit) // a permit from an earlier session, if any
+	*permit = a.cfg.FanOutPermits.Take(protocol.Size(m))
+	return *permit != 0
 }
 
-// endTurn gives back the turn in *turn, if there is one.
-func (a *Attachment) endTurn(turn *FanOutPermit) {
-	if *turn != 0 {
-		a.cfg.FanOutPermits.End(*turn)
-		*turn = 0
+// endPermit gives back the permit in *permit, if there is one.
+func (a *Attachment) endPermit(permit *FanOutPermit) {
+	if *permit != 0 {
+		a.cfg.FanOutPermits.End(*permit)
+		*permit = 0
 	}
 }

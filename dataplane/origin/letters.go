@@ -19,7 +19,7 @@ type letter struct {
 	ref          uint64 // the short number that stands for id in messages to the master
 	id           backingqueue.OriginID
 	message      message.Message
-	turn         FanOutPermit // its permit to be in flight, if the message goes to many queues; see fanout.go
+	permit       FanOutPermit // lets it be in flight, if the message goes to many queues; see fanout.go
 	done         bool         // answered; its origin stays open until CloseLetter
 	tried        bool         // it may have been sent to a master before
 	kept         bool         // its source keeps it if it is refused
@@ -98,7 +98,7 @@ func (a *Attachment) CloseLetter(id backingqueue.OriginID) {
 // its master elsewhere now, or will send the letter again.
 func (a *Attachment) ForgetLetter(id backingqueue.OriginID) {
 	if l := a.letters[id]; l != nil {
-		a.endTurn(&l.turn)
+		a.endPermit(&l.permit)
 		delete(a.letters, id)
 		delete(a.letterRefs, l.ref)
 	}
@@ -158,7 +158,7 @@ func (a *Attachment) handleLetterResult(r protocol.Result) {
 	if l == nil || l.done {
 		return
 	}
-	a.endTurn(&l.turn)
+	a.endPermit(&l.permit)
 	l.done, l.message = true, message.Message{}
 	answer := Output{Kind: LetterAnswered, Letter: l.id}
 	if r.Nack {

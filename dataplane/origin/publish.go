@@ -25,13 +25,13 @@ func (a *Attachment) newOrigin(ch *channel) *originState {
 }
 
 // sendPending sends waiting messages as far as the link has room: first dead letters, which need no credit, then publishes while there is
-// credit, oldest first. A message that goes to many queues needs a turn (fanout.go), and blocks those behind it while it waits for one.
+// credit, oldest first. A message that goes to many queues needs a permit (fanout.go), and blocks those behind it while it waits for one.
 func (a *Attachment) sendPending() {
 	if a.state != open {
 		return
 	}
 	for a.unsentLetters.Len() > 0 && a.room > 0 {
-		if l := *a.unsentLetters.At(0); a.awaitsAnswer(l) && !a.acquireTurn(&l.message, &l.turn) {
+		if l := *a.unsentLetters.At(0); a.awaitsAnswer(l) && !a.acquirePermit(&l.message, &l.permit) {
 			break
 		}
 		a.sendLetter(a.unsentLetters.Pop())
@@ -41,7 +41,7 @@ func (a *Attachment) sendPending() {
 		// them were sent in this session.
 		o := *a.unsent.At(0)
 		k := o.kept.At(o.sent)
-		if !a.acquireTurn(&k.message, &k.turn) {
+		if !a.acquirePermit(&k.message, &k.permit) {
 			return
 		}
 		a.unsent.Pop()
@@ -52,7 +52,7 @@ func (a *Attachment) sendPending() {
 		}
 		item := protocol.PublishItem{Ref: o.ref, Number: o.base + uint64(o.sent), AlreadyNacked: k.void}
 		if !k.void {
-			// The fan-out has been dealt with by taking a turn, and the master gets the message for this queue alone.
+			// The fan-out has been dealt with by taking a permit, and the master gets the message for this queue alone.
 			item.Message = k.message.WithFanOut(1)
 		}
 		o.tried = max(o.tried, item.Number)
@@ -143,7 +143,7 @@ func (a *Attachment) nack(o *originState, first, last uint64) {
 			k := o.kept.At(int(n - o.base))
 			refused = append(refused, k.message)
 			a.keptBytes -= k.size - protocol.Overhead
-			a.endTurn(&k.turn)
+			a.endPermit(&k.permit)
 			*k = keptPublish{size: protocol.Overhead, void: true}
 			n++
 		}
@@ -163,7 +163,7 @@ func (a *Attachment) dropAnswered(o *originState) {
 
 // popKept drops the oldest kept publish of an origin, which must count as sent.
 func (a *Attachment) popKept(o *originState) {
-	a.endTurn(&o.kept.At(0).turn)
+	a.endPermit(&o.kept.At(0).permit)
 	k := o.kept.Pop()
 	a.keptCount--
 	a.keptBytes -= k.size

@@ -97,10 +97,10 @@ func TestOnlyTheNodesOwnResendingChannelsSpareOtherMessages(t *testing.T) {
 	}
 }
 
-// oneTurn lets one message at a time be under way.
-type oneTurn struct{ taken bool }
+// onePermit lets one message at a time be under way.
+type onePermit struct{ taken bool }
 
-func (o *oneTurn) Take(int64) FanOutPermit {
+func (o *onePermit) Take(int64) FanOutPermit {
 	if o.taken {
 		return 0
 	}
@@ -108,11 +108,11 @@ func (o *oneTurn) Take(int64) FanOutPermit {
 	return 1
 }
 
-func (o *oneTurn) End(FanOutPermit) { o.taken = false }
+func (o *onePermit) End(FanOutPermit) { o.taken = false }
 
 func TestMessagesForManyQueuesTakeTurns(t *testing.T) {
-	turns := &oneTurn{}
-	r, wide := newRig(t, Config{FanOutPermits: turns}), sized(200)
+	permits := &onePermit{}
+	r, wide := newRig(t, Config{FanOutPermits: permits}), sized(200)
 	wide.FansOut = true
 	r.must(r.Publish(one, wide))
 	r.publish(one, 200)
@@ -133,7 +133,7 @@ func TestMessagesForManyQueuesTakeTurns(t *testing.T) {
 	r.Resume()
 	r.want("origin 3", "publish 3.1")
 	r.answer(protocol.Result{Ref: 3, Last: 1})
-	if turns.taken {
-		t.Error("the turn of an answered letter was not given back")
+	if permits.taken {
+		t.Error("the permit of an answered letter was not given back")
 	}
 }

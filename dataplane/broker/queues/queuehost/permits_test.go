@@ -106,7 +106,7 @@ func TestNodeWithoutRoomIsSentNoLargeMessages(t *testing.T) {
 	})
 }
 
-func TestBrakeOfEitherNodeStopsAConsumerThatHoards(t *testing.T) {
+func TestUnackedThrottleOfEitherNodeStopsAConsumerThatHoards(t *testing.T) {
 	for _, atMaster := range []bool{true, false} {
 		pools := deliveryPools()
 		var atConsumer atomic.Bool

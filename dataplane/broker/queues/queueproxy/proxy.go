@@ -46,7 +46,7 @@ func newProxy(t *Table, id backingqueue.ID, undeletions uint64) *Proxy {
 	p := &Proxy{table: t, id: id, channels: map[origin.Channel]*Channel{}, replies: map[uint64]chan *origin.Reply{}}
 	p.core = origin.New(origin.Config{
 		Self: t.cfg.Self, Limits: t.cfg.Limits, NextSession: func() uint64 { return t.sessions.Add(1) },
-		FanOutPermits: &turns{proxy: p}, MemoryShort: t.short, Undeletions: undeletions,
+		FanOutPermits: &fanOutPermits{proxy: p}, MemoryShort: t.short, Undeletions: undeletions,
 	})
 	return p
 }

@@ -10,14 +10,14 @@ import (
 // thousands of queues could thus use up the memory. So the proxies take turns, and such a message is in flight to only a few queues at a
 // time. A flood is a period in which messages arrive faster than the node can page them out to disk.
 
-// longestTurn is the time after which a turn's memory is given back anyway, so that queues that do not answer cannot stop the others.
-const longestTurn = 10 * time.Second
+// longestPermit is the time after which a permit's memory is given back anyway, so that queues that do not answer cannot stop the others.
+const longestPermit = 10 * time.Second
 
-// turns is one proxy's use of the memory pool for messages that go to many queues. A turn is a permit to have one such message in flight;
-// see origin.FanOutPermits. The proxy's lock guards it.
-type turns struct {
+// fanOutPermits is one proxy's use of the memory pool for messages that go to many queues. A permit allows the proxy to have one such
+// message in flight; see origin.FanOutPermits. The proxy's lock guards it.
+type fanOutPermits struct {
 	proxy   *Proxy
-	running map[origin.FanOutPermit]runningTurn
+	running map[origin.FanOutPermit]runningPermit
 	newest  origin.FanOutPermit
 	// inLine is set while the proxy waits in the pool's line.
 	inLine bool
@@ -25,16 +25,16 @@ type turns struct {
 	granted int64
 }
 
-// runningTurn is a turn that holds size bytes of the pool until its message is answered, or until expiry gives them
+// runningPermit is a permit that holds size bytes of the pool until its message is answered, or until expiry gives them
 // back.
-type runningTurn struct {
+type runningPermit struct {
 	size   int64
 	expiry *time.Timer
 }
 
 // Take implements origin.FanOutPermits. It takes size bytes from the pool, or uses those that resume has brought. If the pool
 // has no room or the node is flooded, the proxy joins the pool's line, and Take returns 0.
-func (k *turns) Take(size int64) origin.FanOutPermit {
+func (k *fanOutPermits) Take(size int64) origin.FanOutPermit {
 	t := k.proxy.table
 	pool := t.cfg.Pools.FanOut
 	switch {
@@ -53,16 +53,16 @@ func (k *turns) Take(size int64) origin.FanOutPermit {
 		return 0
 	}
 	if k.running == nil {
-		k.running = map[origin.FanOutPermit]runningTurn{}
+		k.running = map[origin.FanOutPermit]runningPermit{}
 	}
 	k.newest++
-	k.running[k.newest] = runningTurn{size, time.AfterFunc(longestTurn, func() { pool.Release(size) })}
+	k.running[k.newest] = runningPermit{size, time.AfterFunc(longestPermit, func() { pool.Release(size) })}
 	return k.newest
 }
 
 // resume is called when the pool has granted the size bytes that the proxy waited for. On another goroutine it waits for the end of a
 // flood, and lets the core send. Bytes that the core does not use go back to the pool.
-func (k *turns) resume(size int64) {
+func (k *fanOutPermits) resume(size int64) {
 	t := k.proxy.table
 	pool := t.cfg.Pools.FanOut
 	if t.ctx.Err() != nil {
@@ -85,16 +85,16 @@ func (k *turns) resume(size int64) {
 	})
 }
 
-// End implements origin.FanOutPermits. It gives the turn's bytes back, unless longestTurn has passed and done so.
-func (k *turns) End(turn origin.FanOutPermit) {
-	if r, ok := k.running[turn]; ok && r.expiry.Stop() {
+// End implements origin.FanOutPermits. It gives the permit's bytes back, unless longestPermit has passed and done so.
+func (k *fanOutPermits) End(permit origin.FanOutPermit) {
+	if r, ok := k.running[permit]; ok && r.expiry.Stop() {
 		k.proxy.table.cfg.Pools.FanOut.Release(r.size)
 	}
-	delete(k.running, turn)
+	delete(k.running, permit)
 }
 
-// floodEnd returns a channel to wait for while messages come faster than the node can page them out (Config.Backpressure), and otherwise nil. Turns
-// alone do not prevent such a flood, because transient messages are answered while they are still in memory.
+// floodEnd returns a channel to wait for while messages come faster than the node can page them out (Config.Backpressure), and otherwise
+// nil. Permits alone do not prevent such a flood, because transient messages are answered while they are still in memory.
 func (t *Table) floodEnd() <-chan struct{} {
 	if t.cfg.Backpressure == nil {
 		return nil

@@ -10,11 +10,11 @@ import (
 	"warren/dataplane/message"
 )
 
-const turnBytes = 64 << 20
+const poolBytes = 64 << 20
 
-// fanOut publishes a message of a quarter of turnBytes to queues that do not answer, and returns how many have it.
+// fanOut publishes a message of a quarter of poolBytes to queues that do not answer, and returns how many have it.
 func (r *rig) fanOut(to *client, prefix string, queues int) (ids []uint64, reached func() int) {
-	r.table.cfg.Pools.FanOut.SetLimit(turnBytes)
+	r.table.cfg.Pools.FanOut.SetLimit(poolBytes)
 	var targets []*Proxy
 	for i := range queues {
 		id, p := r.queue(fmt.Sprint(prefix, i))
@@ -22,7 +22,7 @@ func (r *rig) fanOut(to *client, prefix string, queues int) (ids []uint64, reach
 		ids, targets = append(ids, id), append(targets, p)
 	}
 	c := r.table.NewInternalChannel(to)
-	c.Publish(targets, 1, message.Message{Body: make([]byte, turnBytes/4), Persistent: true})
+	c.Publish(targets, 1, message.Message{Body: make([]byte, poolBytes/4), Persistent: true})
 	c.Flush()
 	return ids, func() int {
 		synctest.Wait()
@@ -59,14 +59,14 @@ func TestSilentQueuesKeepTheirTurnsOnlyForAWhile(t *testing.T) {
 		}
 		_, plain := r.queue("plain")
 		c := r.table.NewInternalChannel(other)
-		c.Publish([]*Proxy{plain}, 2, message.Message{Body: make([]byte, turnBytes)})
+		c.Publish([]*Proxy{plain}, 2, message.Message{Body: make([]byte, poolBytes)})
 		c.Flush()
 		other.await(t, "2 true")
 		if time.Since(began) > 0 {
 			t.Errorf("a message for one queue has waited for %v", time.Since(began))
 		}
 		other.await(t, "1 true")
-		if time.Since(began).Round(time.Second) != longestTurn {
+		if time.Since(began).Round(time.Second) != longestPermit {
 			t.Errorf("the healthy queues have waited for %v", time.Since(began))
 		}
 	})

@@ -9,14 +9,8 @@
 // voters; the node is then paused, and serves no clients. Its Cause is set if the node is Stale although it can reach a majority. Its Age
 // is negative until the node has been in touch with a majority once since its start.
 //
-// The checks use these terms of docs/reference/glossary.md:
-//
-//   - A copy or member of a queue is its master or a mirror. The ring is the copies that are up, each passing messages to the next.
-//   - A copy is synchronised, or complete, if it has all the master's messages.
-//   - A temporary stand-in is a mirror that replaces an absent one, and gets only new messages.
-//   - A node's quarantine keeps sets of messages on disk outside their queues. The command salvage publishes such a set again.
-//   - A witness is a node that votes and stores no messages.
-//   - A sealed cluster admits no clients because of a switch to the standby site.
+// For the terms that the checks use, see [state.Member] (copy, stand-in, holder), [state.Queue.View] (ring), [state.Node.Witness],
+// [state.Seal] and [mirror.Quarantine]. A synchronised copy is also called complete.
 package doctor
 
 import (

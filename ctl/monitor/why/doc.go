@@ -25,11 +25,8 @@
 // The sentences about copies are made from an admin.RingInfo, which describes a queue's copies and what would happen if its master went
 // away.
 //
-//   - A copy or member of a queue is its master or a mirror. The ring is the copies that are up, each passing messages to the next.
-//   - A member is up (in the ring), away (its node is down) or joining (about to enter the ring).
-//   - A mirror is synchronised if it has all the master's messages. A promotion makes a mirror the master, and begins a new epoch.
-//   - A stand-in replaces a mirror that is away. A temporary stand-in gets only new messages.
-//   - A holder is a copy that may have confirmed messages which its queue lacks.
-//   - A node's quarantine keeps sets of messages on disk outside their queues. The command salvage publishes such a set again.
 //   - To settle a message is to acknowledge, reject or requeue it. To finish a message is to settle it for good.
+//
+// For the other terms, see [state.Member] (copy, stand-in, holder), [state.MemberState] (up, away, joining), [state.Queue] (ring, epoch)
+// and [mirror.Quarantine].
 package why

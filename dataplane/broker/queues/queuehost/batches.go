@@ -16,9 +16,8 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// This file moves or deletes single messages at an operator's request, on their queue's master. Moved messages travel as dead letters
-// (letters), so their target queues recognise a repeat (see package messageadmin). A barrier marks a point in the master's operations, and
-// shows when the copies have stored everything before it.
+// This file moves or deletes single messages at an operator's request, on their queue's master. Moved messages travel as dead letters, so
+// their target queues recognise a repeat (see package messageadmin).
 
 // TargetTimeout is how long a batch waits for its targets, which may be failing over.
 const TargetTimeout = 20 * time.Second
@@ -210,8 +209,8 @@ func (l *letters) take(b *batch, r *storeReading) error {
 }
 
 // advance moves each batch to its next stage where it can. A batch is sent once all copies have stored its messages, removed once all
-// targets have answered, and finished once the removal is stored. Before it finishes, the queue's reserve (former members that could still
-// continue the queue) is dismissed, since those copies still have the messages.
+// targets have answered, and finished once the removal is stored. Before it finishes, the queue's reserve is dismissed, since those copies
+// still have the messages.
 func (l *letters) advance() {
 	for _, b := range slices.Clone(l.batches) {
 		stored, err := l.c.process.Stored(b.barrier)

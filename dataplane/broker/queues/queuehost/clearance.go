@@ -10,8 +10,8 @@ import (
 )
 
 // clearances finds out when a promoted master may begin to act. A grant is a lease that a node has given to another node, and the old
-// master may act for as long as it holds such leases. So every member of the queue's view (its copies that are up) must first confirm that
-// its grants to dead nodes have expired.
+// master may act for as long as it holds such leases. So every member of the queue's view must first confirm that its grants to dead nodes
+// have expired.
 //
 // One entry of the Raft log can promote the masters of thousands of queues, with few different views. Masters with the same question share
 // one goroutine.

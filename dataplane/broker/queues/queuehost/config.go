@@ -33,8 +33,7 @@ type Metadata interface {
 	IsLeader() bool
 }
 
-// Leases is the node's view of leases. A lease is one node's promise to another not to take over that node's queues for a few seconds
-// (docs/design/metadata.md, Never two masters).
+// Leases is the node's view of the leases that its [warren/metadata/detector.Detector] grants and holds.
 type Leases interface {
 	// Now reads the clock of the leases.
 	Now() time.Duration
@@ -76,7 +75,7 @@ type Clients interface {
 }
 
 // Config holds the dependencies and settings of a Host, which runs this node's copies of queues. All fields are required, except for the
-// limits and those that may be nil. An incarnation is one life of a node as a member of the cluster.
+// limits and those that may be nil.
 type Config struct {
 	Self     protocol.NodeID
 	Log      *slog.Logger

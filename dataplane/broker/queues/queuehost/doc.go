@@ -12,27 +12,22 @@
 // # Terms
 //
 //   - A queueCopy (c) is this node's copy of one queue. Its replica (c.replica) keeps the messages and replicates them, and is nil while
-//     the copy is closed. Its process (c.process) serves clients while the copy is master. The record (c.q) is the queue's entry in the
-//     metadata.
-//   - The view is the list of a queue's members that are up, and the ring carries the master's operations among them. An epoch, or
-//     term, is one master's time in office. An incarnation is one run of a node as a member of the cluster.
+//     the copy is closed. Its process (c.process) serves clients while the copy is master. c.q is the queue's record.
 //   - The actor handles a copy's events one at a time, in batches, and EndBatch follows each batch. c.do posts a function to the actor,
 //     and ask does so and waits for the result. Posting evFlush only makes the actor run another batch.
 //   - A master acts only while its node holds a lease from every other member. A grant is such a lease as its giver sees it. A newly
 //     promoted master waits until the grants to dead nodes have expired.
-//   - A copy vouches for a queue that is down if the record counts on it to have every confirmed message. The reserve are such copies
-//     that left while the queue could confirm nothing. A copy is unwritten if nothing was ever stored in it.
-//   - A letter is a dead letter, or a message that an operator moves. A table is an internal queue with keyed rows, for MQTT's sessions
-//     and retained messages. Figures are a queue's statistics. A hold keeps a queue from dropping messages during a restore or an adoption.
+//   - A copy is unwritten if nothing was ever stored in it.
+//   - A message that an operator moves travels as a letter too.
 //   - A kept copy is the closed copy of a deleted queue that can still be undeleted.
-//   - To set messages aside is to quarantine them on disk. A barrier marks a point in the master's operations, and is passed when all
-//     copies have stored everything before that point.
-//   - A late copy was away when its queue continued from another copy, and may have confirmed messages that the queue lacks. A holder is
-//     such a copy that keeps its place in the queue until those messages have returned.
-//   - A stand-in is a mirror in place of one that is away. A queue can spare a mirror if it has enough synchronised copies without it.
+//   - A barrier marks a point in the master's operations, and is passed when all copies have stored everything before that point.
+//   - A queue can spare a mirror if it has enough synchronised copies without it.
 //   - A copy is busy if clients have used its queue lately. Busy copies go first when many queues fail over or move at once.
-//   - A clock.Even is a reading of the cluster's shared time, in milliseconds, which setting a clock does not move. Host.uptime is the
-//     local monotonic clock of the timeouts.
+//   - Host.uptime is the local monotonic clock of the timeouts, as opposed to the cluster's shared time.
+//
+// For the other terms, see [state.Queue] (record, view, ring, epoch, reserve, to vouch), [state.Member] (stand-in, holder),
+// [state.LateCopy], [state.NodeIncarnation], [state.IsTable], [warren/metadata/detector.Detector] (lease), [driver.Actor], [queue.Letter],
+// [queue.Held] (hold), [mirror.Quarantine] (to set aside), [info.Figures] and [clock.Even].
 //
 // # Invariants
 //

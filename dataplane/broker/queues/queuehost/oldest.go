@@ -10,8 +10,8 @@ import (
 // Now implements mirror.Calendar.
 func (e env) Now() clock.Even { return e.c.now }
 
-// oldest caches the facts about a queue's oldest message that the queue's figures (statistics) need, because the message may have to be
-// read from the disk.
+// oldest caches the facts about a queue's oldest message that the queue's figures need, because the message may have to be read from the
+// disk.
 type oldest struct {
 	epoch, seq uint64
 	timestamp  int64

@@ -35,8 +35,8 @@ func (r Remote) Search(ctx context.Context, node string, step *selection.Step) (
 	return found, err
 }
 
-// storeReading is a read session on a master's store. It runs outside the queue's actor, the event loop that owns the queue, so that the queue
-// goes on serving its clients. Its horizon fixes which messages it covers.
+// storeReading is a read session on a master's store. It runs outside the queue's actor, so that the queue goes on serving its clients. Its
+// horizon fixes which messages it covers.
 type storeReading struct {
 	selection.Copy
 	c       *queueCopy

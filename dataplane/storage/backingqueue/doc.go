@@ -6,8 +6,8 @@
 //
 // Package store is the implementation on disk, and package memstore is the model for tests.
 //
-// A message's position is its sequence number (seq) in its queue. A queue holds a position while it has the message there, and a
-// position is lost if the disk has destroyed its message. An origin is a publisher, by whose numbered publishes duplicates are recognised.
+// A message's position is its sequence number (seq) in its queue. A queue holds a position while it has the message there, and a position
+// is lost if the disk has destroyed its message.
 //
 // The owner of a Queue is the queue's master or mirror on this node (package mirror). A transient message or queue does not survive a
 // restart. To set messages aside is to quarantine them, so that an operator can publish them again.

@@ -10,9 +10,8 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// commitLoop is the loop of the committer goroutine. Each round takes the batch of records that has gathered, makes it durable, notifies the
-// queues (streams) that wrote them, and then writes one step of the oldest lane, which is the separate file of a large message. The loop
-// ends after Close or a failure.
+// commitLoop is the loop of the committer goroutine. Each round takes the batch of records that has gathered, makes it durable, notifies
+// the queues (streams) that wrote them, and then writes one step of the oldest lane. The loop ends after Close or a failure.
 func (j *Journal) commitLoop() {
 	defer close(j.done)
 	for {
@@ -207,8 +206,8 @@ func (j *Journal) create(file *File) error {
 	return nil
 }
 
-// finishAtClose is the committer's last action at Close. It ends the last file with a mark, an empty record which proves that everything before it
-// was durable, so that damage in the last batch can be told from a torn write. It then wakes the callers of Flush.
+// finishAtClose is the committer's last action at Close. It ends the last file with a mark, so that damage in the last batch can be told
+// from a torn write. It then wakes the callers of Flush.
 func (j *Journal) finishAtClose() {
 	if j.cur != nil && j.cur.f != nil {
 		if err := j.end(j.cur); err != nil {

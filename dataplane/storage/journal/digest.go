@@ -85,7 +85,7 @@ func (j *Journal) appendToDigests(all []digestUpdate) {
 	}
 }
 
-// writeLaneDigest writes the whole digest of a finished lane (the separate file of a large message) at once.
+// writeLaneDigest writes the whole digest of a finished lane at once.
 func (j *Journal) writeLaneDigest(file *File, end int64, items []byte) {
 	if j.o.Digests == "" {
 		return

@@ -15,14 +15,13 @@
 //
 // # Terms
 //
-//   - An entry is a record that holds a message. It is live, or wanted, until the caller takes it off its file's count with RemoveLive.
+//   - An entry is live, or wanted, until the caller takes it off its file's count with RemoveLive.
 //   - A stream is one queue's sequence of changes, which are numbered by log sequence numbers (LSNs). A batch is what one commit writes,
-//     and a chunk is one buffer of a batch. A mark is the empty record that begins a batch, and proves that everything before it was
-//     durable.
-//   - A key is a random value in a file's header that enters the checksums of the file's records, and names the store that wrote the file.
-//     A lane is the separate file of a large entry, and a step is the part of a lane that one commit writes.
-//   - A record is whole if its checksums match. A hole is a part of a file that had been durable and holds no whole record. A torn end is
-//     what a crash left of a batch that never became durable.
+//     and a chunk is one buffer of a batch.
+//   - A lane is the separate file of a large entry, and a step is the part of a lane that one commit writes.
+//   - A torn end is what a crash left of a batch that never became durable.
+//
+// Package record defines entries, marks, keys and holes.
 //
 // # Large entries
 //

@@ -312,7 +312,7 @@ func (j *Journal) requestCommit() {
 
 // room returns the chunk to which the frame of the next record is appended. It begins a new file if a record of that size does not fit into
 // the current one, and a new chunk if the last one has no room for a frame. A new file starts with its header. Every batch and file starts
-// with a mark, an empty record which proves that everything before it was durable. The caller holds j.mu.
+// with a mark. The caller holds j.mu.
 func (j *Journal) room(size int) *chunk {
 	hasRecords := j.cur != nil && j.cur.size.Load() > j.cur.frames.HeaderSize()+record.MaxOverhead
 	overflows := hasRecords && j.cur.size.Load()+int64(size) > j.o.FileSize

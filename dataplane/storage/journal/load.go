@@ -18,12 +18,10 @@ import (
 // confirmed to a publisher, and is cut off. A hole had been durable, so its messages may have been confirmed. The Visitor is told of them,
 // so that their queues do not pass for complete copies.
 
-// unknownEnd stands for the end of a hole whose real end is unknown. A hole is a part of a file that had been durable and is now damaged or
-// missing.
+// unknownEnd stands for the end of a hole whose real end is unknown.
 const unknownEnd = 1 << 62
 
-// Damage says what is wrong with one file of the journal. Each file has a digest, a separate file that lists its records without the
-// messages, from which Load finds out what was lost.
+// Damage says what is wrong with one file of the journal. Each file has a digest, from which Load finds out what was lost.
 type Damage struct {
 	File uint32
 	What string // a sentence for the log, without the file's name
@@ -223,9 +221,8 @@ func (d *Damage) applyDigest(t *told, holes []record.Hole) {
 	}
 }
 
-// inspectFile reads one file, shows the visitor what it holds, and cuts a torn end. The file and its digests vote on the file's key, a
-// random value that enters the checksums of its records. So a damaged header is survived and a file from another store is recognised. last
-// says that the file is the newest one.
+// inspectFile reads one file, shows the visitor what it holds, and cuts a torn end. The file and its digests vote on the file's key. So a
+// damaged header is survived and a file from another store is recognised. last says that the file is the newest one.
 func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (err error) {
 	content, err := j.readFileInto(file.ID, j.content)
 	if err != nil {

@@ -13,11 +13,9 @@ import (
 )
 
 // This file reads the journal's digests when the journal is loaded, and uses them to account for damaged records. It also finds out which
-// store the files belong to. Each file has a random key, which enters the checksums of its records and names the owning store. A digest has
-// the key of its journal file.
+// store the files belong to. Each file has a random key. A digest has the key of its journal file.
 
-// told is one copy of a digest, as Load has read it. A digest is a separate file that lists the records of one journal file without the
-// messages, so that Load can say exactly what a damaged or missing journal file held.
+// told is one copy of a digest, as Load has read it. From the digests, Load can say exactly what a damaged or missing journal file held.
 type told struct {
 	frames          record.Frames
 	content         []byte

@@ -10,12 +10,9 @@
 // The journal also has the manifest, which lists the packs with their sizes and keys. A pack is listed after it has got its name, and
 // is deleted after a manifest without it is durable.
 //
-// A message is alive, or wanted, while its queue holds it in this pack, and dead afterwards. A record is whole if its checksums match.
-// A pack is scattered if reading one queue's messages takes many seeks.
+// A message is alive, or wanted, while its queue holds it in this pack, and dead afterwards. A pack is scattered if reading one queue's
+// messages takes many seeks.
 //
 // To compact packs is to copy their live messages to a new pack, so that the old files can be deleted. [Plan] decides which packs are worth
 // compacting. A disk alarm blocks publishers while the disk has too little free space, and makes more packs worth it.
-//
-// A position is a message's sequence number in its queue. A key is a random value in a file's header that enters the checksums of the
-// file's records (package record).
 package pack

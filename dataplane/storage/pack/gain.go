@@ -10,7 +10,7 @@ import (
 // alarm to end. But the purge may leave only a small part of each shared pack dead, which ordinary compaction would never free.
 
 // Removal says how messages were removed from a pack. The kind of removal indicates whether more of the pack's messages are likely to be
-// removed soon, in which case compacting the pack (copying its live messages to a new one) should wait.
+// removed soon, in which case compacting the pack should wait.
 type Removal int
 
 const (

@@ -26,8 +26,8 @@ type Loader interface {
 	Foreign(path string) error
 }
 
-// Load fills a new Set from the disk. m is the journal's manifest, the list of the packs that must exist, or zero if the journal has none.
-// Older packs that the manifest no longer lists are deleted, and packs that are newer than the manifest are accepted as they are.
+// Load fills a new Set from the disk. m is the journal's manifest, or zero if the journal has none. Older packs that the manifest no longer
+// lists are deleted, and packs that are newer than the manifest are accepted as they are.
 func (s *Set) Load(m record.Manifest, to Loader) error {
 	s.SkipTo(m.Next) // m.Next is the ID that the next pack was to get
 	for _, p := range m.Packs {

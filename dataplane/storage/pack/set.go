@@ -66,8 +66,8 @@ type file struct {
 	content vfs.File
 }
 
-// Set is the packs of a store. A pack is an immutable file with messages of any queues that have outlived the journal. Only one goroutine
-// at a time may add, check or drop packs. All other methods may be called from any goroutine.
+// Set is the packs of a store. Only one goroutine at a time may add, check or drop packs. All other methods may be called from any
+// goroutine.
 type Set struct {
 	o                 Options
 	indexesPriorities atomic.Bool // see IndexPriorities

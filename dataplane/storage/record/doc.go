@@ -27,9 +27,7 @@
 // imitate. This build follows the lengths only, and gives up the rest of a file where a length is damaged. It writes version 1 until the
 // cluster has enabled the feature flag for version 2.
 //
-// # Terms
+// # Origins
 //
-// The journal is the write-ahead log of all queues, and a digest lists the records of one journal file without their messages. A pack keeps
-// messages of any queues that outlive the journal, and a segment keeps those of one queue. An origin is a publishing channel, which numbers
-// its publishes so that a queue recognises duplicates. A Ref is the short ID of an origin within a queue.
+// A Ref is the short ID of a [backingqueue.Origin] within a queue.
 package record

@@ -25,8 +25,8 @@ const (
 	// TypeTruncate and TypeSkip hold a sequence number.
 	TypeTruncate
 	TypeSkip
-	// TypeTransientAppend stands for the append of a transient message, which is not stored. It holds the sequence number, the Ref of the origin
-	// (the publishing channel), and the publish number.
+	// TypeTransientAppend stands for the append of a transient message, which is not stored. It holds the sequence number, the Ref of the
+	// origin, and the publish number.
 	TypeTransientAppend
 	// TypeOrigin adds or replaces an origin, and TypeCloseOrigin holds the Ref of an origin to remove.
 	TypeOrigin

@@ -5,9 +5,8 @@ import (
 	"encoding/binary"
 )
 
-// Version 1 of the file format frames a record with its length and CRC-32C. Its marks, the records which prove that everything before them
-// was durable, are recognised by a magic number. Message bodies can imitate both, so this build follows the lengths and never searches a
-// file of version 1 for its next record.
+// Version 1 of the file format frames a record with its length and CRC-32C. Its marks are recognised by a magic number. Message bodies can
+// imitate both, so this build follows the lengths and never searches a file of version 1 for its next record.
 
 const (
 	headerSize1 = 24

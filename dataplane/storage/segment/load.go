@@ -13,9 +13,8 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// This file reads a queue's segments at a start. A State is the journal's record that describes the queue, and lists each segment with its
-// durable size and its key, the random value in the file's header. Comparing the files with that list reveals a segment that is missing,
-// cut short or replaced.
+// This file reads a queue's segments at a start. The queue's [record.State] lists each segment with its durable size and its key. Comparing
+// the files with that list reveals a segment that is missing, cut short or replaced.
 
 func parent(dir string) string { return path.Dir(dir) }
 
@@ -157,8 +156,6 @@ func (l *loadState) read(f *file, known record.Segment, headless, last bool) err
 		}
 		if rec.Type == record.TypeAppend || rec.Type == record.TypeInsert {
 			f.noteEntry(rec.Entry.Seq)
-		} else {
-			f.HasControlRecords = true
 		}
 		return l.to.Record(f.ID, off, size, p)
 	})

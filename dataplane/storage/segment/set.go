@@ -21,8 +21,8 @@ const (
 const (
 	suffix         = ".segment"
 	volatileSuffix = ".transient"
-	// WriteBufferSize is how many bytes are gathered before they are written.
-	WriteBufferSize = 1 << 20
+	// writeBufferSize is how many bytes are gathered before they are written.
+	writeBufferSize = 1 << 20
 )
 
 // Options configures a Set.
@@ -38,12 +38,11 @@ type Options struct {
 
 // Info describes a file of a Set.
 type Info struct {
-	ID                uint32
-	Size              int64 // bytes written
-	Entries           int   // how many messages were ever written to it
-	Live              int   // how many of those the queue still needs
-	HasControlRecords bool  // it holds removals or delivered marks
-	Active            bool  // the next record goes here
+	ID      uint32
+	Size    int64 // bytes written
+	Entries int   // how many messages were ever written to it
+	Live    int   // how many of those the queue still needs
+	Active  bool  // the next record goes here
 }
 
 // file is one file of a Set; guarded by Set.mu.
@@ -121,14 +120,8 @@ func (s *Set) Append(head, body []byte, seq uint64) (id, off, size uint32, err e
 
 // AppendControl adds a record without a message, such as a removal, given as its payload.
 func (s *Set) AppendControl(payload []byte) error {
-	f, _, err := s.put(payload, nil)
-	if err != nil {
-		return err
-	}
-	s.mu.Lock()
-	f.HasControlRecords = true
-	s.mu.Unlock()
-	return nil
+	_, _, err := s.put(payload, nil)
+	return err
 }
 
 // put adds a record to the buffer, and returns its file and offset. A large record is written out in pieces, so that the buffer stays
@@ -140,8 +133,8 @@ func (s *Set) put(head, body []byte) (f *file, off int64, err error) {
 	off = s.bufOff + int64(len(s.buf))
 	s.buf = f.frames.AppendFrame(s.buf, off, len(head)+len(body), record.Checksum(head, body))
 	for _, p := range [][]byte{head, body} {
-		for ; len(p) > 2*WriteBufferSize; p = p[WriteBufferSize:] {
-			s.buf = append(s.buf, p[:WriteBufferSize]...)
+		for ; len(p) > 2*writeBufferSize; p = p[writeBufferSize:] {
+			s.buf = append(s.buf, p[:writeBufferSize]...)
 			if err := s.writeAndSync(f); err != nil {
 				return nil, 0, err
 			}
@@ -172,7 +165,7 @@ func (s *Set) fileForRecord(size int) (*file, error) {
 		s.Seal()
 		f = nil
 	}
-	if len(s.buf) >= WriteBufferSize {
+	if len(s.buf) >= writeBufferSize {
 		if err := s.writeAndSync(f); err != nil {
 			return nil, err
 		}
@@ -327,8 +320,8 @@ func (s *Set) Seal() {
 // AddLive counts n more live entries in a file.
 func (s *Set) AddLive(id uint32, n int) { s.RemoveLive(id, -n) }
 
-// RemoveLive counts n fewer live entries in a file. It reports whether the file has just become worth tidying, because it is dead or IsSparse.
-func (s *Set) RemoveLive(id uint32, n int) (tidy bool) {
+// RemoveLive counts n fewer live entries in a file. It reports whether the file has just lost its last live entry.
+func (s *Set) RemoveLive(id uint32, n int) (becameDead bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := s.find(id)
@@ -337,13 +330,8 @@ func (s *Set) RemoveLive(id uint32, n int) (tidy bool) {
 	}
 	before := f.Live
 	f.Live -= n
-	becameDead := before > 0 && f.Live <= 0
-	becameSparse := !IsSparse(before, f.Entries) && IsSparse(f.Live, f.Entries)
-	return becameDead || becameSparse
+	return before > 0 && f.Live <= 0
 }
-
-// IsSparse reports whether so few of a file's entries are live that it pays to copy them and delete the file.
-func IsSparse(live, entries int) bool { return live*4 < entries }
 
 func (s *Set) find(id uint32) *file {
 	for _, f := range s.files {
@@ -406,14 +394,13 @@ func (s *Set) State() (next uint32, segments []record.Segment) {
 	return s.next, segments
 }
 
-// Spans returns the lowest and highest position ever written to each file that has entries. If before is not 0, only files with a lower ID
-// count.
-func (s *Set) Spans(before uint32) []backingqueue.Range {
+// Spans returns the lowest and highest position ever written to each file that has entries.
+func (s *Set) Spans() []backingqueue.Range {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var rs []backingqueue.Range
 	for _, f := range s.files {
-		if f.Entries > 0 && (before == 0 || f.ID < before) {
+		if f.Entries > 0 {
 			rs = append(rs, backingqueue.Range{First: f.min, Last: f.max})
 		}
 	}

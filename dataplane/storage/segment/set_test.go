@@ -91,10 +91,10 @@ func TestLoad(t *testing.T) {
 	}
 	fill(t, s, 21, 40)
 	first := s.Files()[0]
-	if tidy := s.RemoveLive(first.ID, first.Entries); tidy {
+	if s.RemoveLive(first.ID, first.Entries) {
 		t.Errorf("what Load found is not held: %+v", first)
 	}
-	if got := fmt.Sprint(s.Spans(first.ID + 1)); got != fmt.Sprintf("[{1 %d}]", first.Entries) {
+	if got := fmt.Sprint(s.Spans()[:1]); got != fmt.Sprintf("[{1 %d}]", first.Entries) {
 		t.Errorf("span of the first file: %s", got)
 	}
 	if err := s.Detach(first.ID)(true); err != nil {

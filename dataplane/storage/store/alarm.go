@@ -5,8 +5,6 @@ import "time"
 // This file decides when the disk alarm, which blocks publishers, begins and ends. The free space of a full disk moves around the limit
 // with every write and every deleted file. If the alarm followed each of these moves, it would block and unblock all publishers many times
 // a second.
-//
-// The floor is the free space below which the store refuses messages.
 
 // alarmSettleTime is how long the free space must stay above the limit to end a disk alarm, if the free space does not reach the margin.
 const alarmSettleTime = 3 * time.Second

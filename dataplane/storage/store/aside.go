@@ -183,29 +183,6 @@ func (s *Store) trySetAside(ctx context.Context, m *asideMover) (to string, err 
 	return to, s.forget(m.q)
 }
 
-// setAsideByRename sets a queue aside in a store without packs. It copies the queue's messages from the journal to its segments, and renames the
-// queue's directory into aside/. The rename happens before the journal records the deletion, so a crash in between loses nothing. The
-// caller holds Store.work.
-func (s *Store) setAsideByRename(q *queue, l Label) (string, error) {
-	if err := s.j.Flush(); err != nil {
-		return "", err
-	}
-	if err := q.copyJournalToSegments(); err != nil {
-		return "", err
-	}
-	q.mu.Lock()
-	st := q.stats()
-	q.mu.Unlock()
-	to, err := s.finishAside(q, s.queueDir(q.id), l, st.Messages, st.Bytes)
-	if err != nil {
-		return "", err
-	}
-	if err := errors.Join(q.segs.Close(), q.spill.Close()); err != nil { // The files are already synced, so this failure loses nothing.
-		s.log.Warn("cannot close the files of set-aside messages", "file", to, "error", err)
-	}
-	return to, nil
-}
-
 // finishAside adds STATE and NOTE to a directory that has all messages of a queue, and gives it the name of a set.
 func (s *Store) finishAside(q *queue, from string, l Label, messages int, bytes int64) (string, error) {
 	if err := s.fs.MkdirAll(from); err != nil {
@@ -250,75 +227,4 @@ func (s *Store) renameAside(from, to string) error {
 		return errors.Join(err, s.fs.Rename(to, from), s.fs.SyncDir(path.Dir(from)))
 	}
 	return nil
-}
-
-// copyJournalToSegments makes the queue's segments complete by themselves, because the journal does not go into the set. It copies the
-// messages that are in the journal to the segments, followed by the removals and the delivered marks.
-func (q *queue) copyJournalToSegments() error {
-	g := &queueMove{q: q}
-	err := q.copyJournal(g)
-	if err == nil {
-		err = q.segs.Commit()
-	}
-	if err != nil {
-		return errors.Join(err, q.segs.Undo())
-	}
-	g.relocate()
-	return nil
-}
-
-// payload reads and checks the journal record in a slot, and returns its payload.
-func (q *queue) payload(at slot) ([]byte, error) {
-	rec := make([]byte, at.size)
-	_, frames, err := q.st.j.ReadAt(at.file, rec, int64(at.off))
-	if err != nil {
-		return nil, err
-	}
-	payload, err := frames.Payload(rec, int64(at.off))
-	if err != nil {
-		return nil, fmt.Errorf("%s at %d: %w", q.st.j.Path(at.file), at.off, err)
-	}
-	return payload, nil
-}
-
-// copyJournal copies the queue's entries from the journal to its segments. The queue is not open, so the entries cannot change meanwhile.
-func (q *queue) copyJournal(g *queueMove) error {
-	entries, removed, delivered := q.journaled()
-	for _, it := range entries {
-		payload, err := q.payload(it.from)
-		if errors.Is(err, backingqueue.ErrDamaged) {
-			q.st.log.Error("could not set an unreadable message aside", "queue", uint64(q.id), "position", it.seq, "error", err)
-			continue
-		} else if err != nil {
-			return err
-		}
-		id, off, size, err := q.segs.Append(payload, nil, it.seq)
-		if err != nil {
-			return err
-		}
-		it.to = slot{file: id, off: off, size: size, body: it.from.body}
-		g.add(it)
-	}
-	if err := g.control(record.TypeRemove, removed); err != nil {
-		return err
-	}
-	return g.control(record.TypeDelivered, delivered)
-}
-
-// journaled returns the queue's entries whose records are in the journal, the positions at which the queue has no message, and the
-// positions that it has delivered.
-func (q *queue) journaled() (entries []moved, removed, delivered []backingqueue.Range) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for seq, ok := q.idx.next(0); ok; seq, ok = q.idx.next(seq + 1) {
-		it, _ := q.idx.get(seq)
-		if it.delivered {
-			delivered = backingqueue.JoinRanges(delivered, backingqueue.Range{First: seq, Last: seq})
-		}
-		// A file ID without segmentBits names a journal file, and 0 means that the message is only in memory.
-		if it.file != 0 && it.file&segmentBits == 0 {
-			entries = append(entries, moved{seq: seq, from: it.slot})
-		}
-	}
-	return entries, q.stillValidRanges(record.TypeRemove, []backingqueue.Range{{Last: ^uint64(0)}}), delivered
 }

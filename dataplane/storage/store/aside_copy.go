@@ -11,8 +11,8 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// unfinishedAside is the name prefix of a set (a directory of quarantined messages in aside/) that is still being written. The queue still
-// has all those messages, so a start deletes such a directory.
+// unfinishedAside is the name prefix of a set that is still being written. The queue still has all those messages, so a start deletes such
+// a directory.
 const unfinishedAside = "unfinished-"
 
 // unfinishedPath returns the directory in which a queue's segments are written before they belong to a set.
@@ -41,7 +41,7 @@ func (s *Store) setAsideByCopy(ctx context.Context, m *asideMover) (to string, e
 }
 
 // smallCopy returns the size up to which messages are copied at once even during a disk alarm. Moving so few in steps would mean copying a
-// whole pack. The size is a fraction of space.floor, the free space below which the store refuses messages.
+// whole pack. The size is a fraction of space.floor.
 func (s *Store) smallCopy() int64 { return s.space.floor / 16 }
 
 // tryAtOnce calls copyAll to copy size bytes in one go, if the copy is small and fits above the floor, or if all concurrent copies together

@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/record"
 	"warren/dataplane/storage/segment"
 )
 
@@ -22,8 +23,8 @@ func (s *Store) SetPartAside(id backingqueue.ID, l Label, entries iter.Seq2[back
 	return path, nil
 }
 
-// setPartAside copies the entries at once if the disk has room to spare, or if the store does not have the queue or does not use packs
-// (files that all queues share). Otherwise it moves them in steps.
+// setPartAside copies the entries at once if the disk has room to spare, or if the store does not have the queue or does not use packs.
+// Otherwise it moves them in steps.
 func (s *Store) setPartAside(id backingqueue.ID, l Label, entries iter.Seq2[backingqueue.Entry, error]) (to string, err error) {
 	q := s.lookup(id)
 	if q == nil || !s.packing.Load() {
@@ -97,4 +98,9 @@ func (s *Store) writeEntries(dir string, id backingqueue.ID, entries iter.Seq2[b
 		return 0, 0, err
 	}
 	return messages, bytes, nil
+}
+
+// entryHead is the payload of an entry for a segment, without the body.
+func entryHead(id backingqueue.ID, e *backingqueue.Entry) []byte {
+	return record.AppendEntry(record.Head(nil, record.TypeAppend, id, 0), e)
 }

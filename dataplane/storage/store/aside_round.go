@@ -9,10 +9,10 @@ import (
 	"warren/dataplane/storage/pack"
 )
 
-// This file moves messages into quarantine in rounds, on a disk that has no room for a whole copy. A round empties about one pack (a file
-// with messages of many queues). Each queue of the round takes a step: its mover copies the queue's messages from that pack to the queue's
-// set in quarantine, and removes them from the queue. The round then copies the pack's other messages to a new pack, and deletes the old
-// pack. So a round needs as much disk space as the janitor needs to compact that pack, gets it in the same way, and frees all of it again.
+// This file moves messages into quarantine in rounds, on a disk that has no room for a whole copy. A round empties about one pack. Each
+// queue of the round takes a step: its mover copies the queue's messages from that pack to the queue's set in quarantine, and removes them
+// from the queue. The round then copies the pack's other messages to a new pack, and deletes the old pack. So a round needs as much disk
+// space as the janitor needs to compact that pack, gets it in the same way, and frees all of it again.
 //
 // Backlogs that have grown side by side share their packs. If each queue had rounds of its own, the messages of all other queues would be
 // copied once for each queue. So all deleted queues share their rounds. Each round takes the pack that most of them need next. Queues that

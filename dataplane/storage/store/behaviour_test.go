@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"warren/dataplane/storage/backingqueue"
-	"warren/dataplane/storage/record"
 )
 
 // TestConsumedAsFilled: a queue that is consumed as fast as it is filled writes each message once, and no segment.
@@ -209,44 +208,6 @@ func TestDeleteGivesBack(t *testing.T) {
 	}
 }
 
-// TestSparseSegments: when little of a segment is alive it is written again, and the disk is given back; a restart finds
-// what is left and nothing that was removed.
-func TestSparseSegments(t *testing.T) {
-	r := segmented(t)
-	q := r.s.lookup(1).h
-	before := len(r.s.lookup(1).segs.Files())
-	var rs []backingqueue.Range
-	for seq := uint64(1); seq <= 100; seq++ {
-		if seq%10 != 0 {
-			rs = append(rs, backingqueue.Range{First: seq, Last: seq})
-		}
-	}
-	if _, err := q.SetDelivered([]backingqueue.Range{{First: 50, Last: 50}}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := q.Remove(rs); err != nil {
-		t.Fatal(err)
-	}
-	r.flush()
-	if err := r.s.runJanitor(); err != nil {
-		t.Fatal(err)
-	}
-	if after := len(r.s.lookup(1).segs.Files()); after > 2 || after >= before {
-		t.Errorf("%d segment files before, %d after", before, after)
-	}
-	r.restart()
-	r.open(1)
-	q = r.s.lookup(1).h
-	if n := q.Stats().Messages; n != 10 {
-		t.Fatalf("%d messages", n)
-	}
-	for seq := uint64(10); seq <= 100; seq += 10 {
-		if e, held, err := q.Get(seq); !held || err != nil || e.Delivered != (seq == 50) {
-			t.Fatalf("get %d: %v %v %v", seq, held, err, e.Delivered)
-		}
-	}
-}
-
 // rotate writes through another queue until every journal file that there is now has been dropped.
 func (r *rig) rotate() {
 	r.t.Helper()
@@ -265,7 +226,7 @@ func (r *rig) rotate() {
 			r.t.Fatal(err)
 		}
 		r.flush()
-		if err := r.s.runJanitor(); err != nil {
+		if err := r.s.tend(); err != nil {
 			r.t.Fatal(err)
 		}
 	}
@@ -277,52 +238,6 @@ func (r *rig) remove(q backingqueue.Queue, first, last uint64) {
 		r.t.Fatal(err)
 	}
 	r.flush()
-}
-
-// TestRemovalsOutliveTheirFiles: a removal of something in a segment is still known after the journal file that had it is
-// gone, and after the segment file that had it next is gone too.
-func TestRemovalsOutliveTheirFiles(t *testing.T) {
-	t.Run("dead file", func(t *testing.T) { testRemovalsOutlive(t, false) })
-	t.Run("sparse file", func(t *testing.T) { testRemovalsOutlive(t, true) })
-}
-
-func testRemovalsOutlive(t *testing.T, insert bool) {
-	r := newRig(t, Options{Format: record.Version2, JournalFileSize: 2000, JournalFiles: 1})
-	q, _ := r.open(1)
-	r.fill(q, 1, 40, 60)
-	r.flush()
-	r.rotate()
-	r.remove(q, 3, 3)
-	r.remove(q, 5, 6)
-	r.remove(q, 9, 9)
-	if insert {
-		if _, err := q.Insert(testEntry(6, 60)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	r.fill(q, 41, 20, 60)
-	r.flush()
-	r.rotate()
-	before := r.s.lookup(1).segs.Files()
-	if len(before) < 3 || before[0].HasControlRecords || !before[1].HasControlRecords {
-		t.Fatalf("the removals are not in the second of %+v", before)
-	}
-	r.remove(q, 23, 60)
-	r.rotate()
-	after := r.s.lookup(1).segs.Files()
-	if after[0].ID != before[0].ID || after[1].ID == before[1].ID {
-		t.Fatalf("segment files were %+v, now there are %+v", before, after)
-	}
-	r.restart()
-	q, rec := r.open(1)
-	if rec.Damaged {
-		t.Fatalf("%+v", rec)
-	}
-	for seq := uint64(1); seq <= 60; seq++ {
-		if want := seq <= 22 && (insert || seq != 6) && seq != 3 && seq != 5 && seq != 9; q.Has(seq) != want {
-			t.Errorf("holds %d: %v", seq, !want)
-		}
-	}
 }
 
 func TestTruncateOutlivesItsFile(t *testing.T) {

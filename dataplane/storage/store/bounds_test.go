@@ -171,6 +171,8 @@ func testBounds(t *testing.T, seed uint64) {
 		r.flush()
 		if step >= steps/4 {
 			r.s.UsePacks()
+		} else if seed%2 == 1 {
+			r.must(r.s.tend())
 		}
 		switch rng.IntN(30) {
 		case 0:

@@ -38,9 +38,8 @@ func (h *handle) Admit(e backingqueue.Entry) error {
 }
 
 // ensureAdmitted makes sure that n bytes of disk space are reserved (admitted) for the handle, and asks the store for the missing bytes. Up
-// to fromFloor bytes may come from the floor, the free space below which messages are normally refused. After every coverEvery bytes, it
-// also extends the cover, the file that holds disk space for unwritten messages. Both may wait for the disk, so the caller must not hold
-// the queue's lock.
+// to fromFloor bytes may come from the floor. After every coverEvery bytes, it also extends the cover. Both may wait for the disk, so the
+// caller must not hold the queue's lock.
 func (h *handle) ensureAdmitted(n, fromFloor int64) error {
 	missing := h.missingRoom(n)
 	if missing <= 0 {

@@ -10,8 +10,7 @@ import (
 	"warren/dataplane/storage/pack"
 )
 
-// runPackJobs runs each job of the janitor, the goroutine that frees disk space, once in a store with packs, and reports whether any made
-// progress. A pack is a file with messages that outlived the journal, and it is dead when all of them are removed or copied elsewhere.
+// runPackJobs runs each job of the janitor once in a store with packs, and reports whether any made progress.
 //
 // A job that finds no disk space does not stop the others, which may free some. Its error is returned only if no job made progress.
 func (s *Store) runPackJobs() (worked bool, short error) {
@@ -36,7 +35,7 @@ func (s *Store) runPackJobs() (worked bool, short error) {
 	return false, short
 }
 
-// dropDead deletes the packs that have no live messages, and updates the manifest, which lists the packs that must exist.
+// dropDead deletes the packs that have no live messages, and updates the manifest.
 func (s *Store) dropDead() (worked bool, err error) {
 	packs := s.packs.Files()
 	unlisted := len(packs) > 0 && packs[len(packs)-1].ID >= s.manifest.next // the newest pack is not in the manifest yet
@@ -110,8 +109,7 @@ func (s *Store) compact() (worked bool, err error) {
 	packs, policy := s.packs.Files(), s.policy()
 	sources, err := s.plan(packs, policy)
 	if noRoom(err) { // Smaller packs may still fit, and compacting them makes room for the others.
-		// PreallocatedBytes is the space that the journal has preallocated, which other files cannot use.
-		room := s.space.left.Load() - s.j.PreallocatedBytes() + s.janitorHeadroom()
+		room := s.roomForFreeingCopy()
 		policy.MaxStepBytes = min(policy.MaxStepBytes, room)
 		fitting := slices.DeleteFunc(slices.Clone(packs), func(p pack.Info) bool { return copySize(p) > room })
 		if smaller, _ := s.plan(fitting, policy); len(smaller) > 0 {

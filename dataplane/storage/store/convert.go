@@ -1,7 +1,9 @@
 package store
 
 import (
+	"cmp"
 	"errors"
+	"slices"
 
 	"warren/dataplane/storage/pack"
 	"warren/dataplane/storage/record"
@@ -9,9 +11,6 @@ import (
 )
 
 // convertAtOnce is how many segments one step of the conversion takes at most, so that the janitor's other jobs get their turns.
-//
-// The janitor, which frees disk space in the background, converts a store from the older layout to the newer one in steps. In the older
-// layout each queue has segment files of its own, and in the newer one all queues share files called packs.
 const convertAtOnce = 256
 
 // oldSegment is a segment that has yet to be converted.
@@ -20,8 +19,8 @@ type oldSegment struct {
 	q *queue
 }
 
-// convert does one step of the conversion from segments (files of one queue, the older layout) to packs (files that all queues share). It
-// moves the messages of some segments to a pack, and deletes the segments. It needs disk space for one file.
+// convert does one step of the conversion from segments to packs. It moves the messages of some segments to a pack, and deletes the
+// segments. It needs disk space for one file.
 func (s *Store) convert() (worked bool, err error) {
 	if s.converted {
 		return false, nil
@@ -40,17 +39,27 @@ func (s *Store) convert() (worked bool, err error) {
 	if err := s.j.Flush(); err != nil {
 		return false, err
 	}
-	if batch[0].Live > 0 { // a batch has only live segments or only dead ones
-		if err := s.packSegments(batch); err != nil {
-			return false, err
+	if batch[0].Live == 0 { // a batch has only live segments or only dead ones
+		return true, s.dropSegments(batch)
+	}
+	defer s.endMove()
+	err = s.promiseConversion(batch)
+	if noRoom(err) { // Sparse segments may still fit, and converting them makes room for the others.
+		if batch = s.sparseSegments(queues); len(batch) > 0 {
+			err = s.promiseConversion(batch)
 		}
+	}
+	if err != nil {
+		return false, err
+	}
+	if err := s.packSegments(batch); err != nil {
+		return false, err
 	}
 	return true, s.dropSegments(batch)
 }
 
-// nextSegments chooses the segments for the next step of the conversion. A segment is dead if all its messages are removed, and otherwise
-// live. nextSegments returns only dead segments if there are any, since they need no room. Otherwise it returns live segments that fit into
-// one pack, and at least one.
+// nextSegments chooses the segments for the next step of the conversion. It returns only dead segments if there are any, since they need
+// no room. Otherwise it returns live segments that fit into one pack, and at least one.
 func (s *Store) nextSegments(queues []*queue) []oldSegment {
 	var dead, alive []oldSegment
 	room := s.policy().MaxStepBytes
@@ -59,7 +68,7 @@ func (s *Store) nextSegments(queues []*queue) []oldSegment {
 			switch {
 			case f.Live == 0 && len(dead) < convertAtOnce:
 				dead = append(dead, oldSegment{f, q})
-			case len(alive) == 0, f.Size <= room && len(alive) < convertAtOnce:
+			case f.Live > 0 && (len(alive) == 0 || f.Size <= room && len(alive) < convertAtOnce):
 				alive = append(alive, oldSegment{f, q})
 				room -= f.Size
 			}
@@ -71,19 +80,48 @@ func (s *Store) nextSegments(queues []*queue) []oldSegment {
 	return alive
 }
 
-// packSegments copies the live messages of some segments to a new pack, and lists the pack in the manifest.
-func (s *Store) packSegments(batch []oldSegment) error {
-	var estimate, total int64
+// sparseSegments chooses the segments for a step of the conversion on a full disk. It returns those whose copy frees space, the smallest
+// copies first, as many as fit into the room that the janitor may use. If none fits, it returns the one with the smallest copy, since the
+// janitor may borrow the reserve only after it has asked for room in vain.
+func (s *Store) sparseSegments(queues []*queue) []oldSegment {
+	var sparse []oldSegment
+	for _, q := range queues {
+		for _, f := range q.segs.Files() {
+			if g := (oldSegment{f, q}); f.Live > 0 && copyGains(g.copySize(), f.Size) {
+				sparse = append(sparse, g)
+			}
+		}
+	}
+	slices.SortFunc(sparse, func(a, b oldSegment) int { return cmp.Compare(a.copySize(), b.copySize()) })
+	room := min(s.roomForFreeingCopy(), s.policy().MaxStepBytes) / 2 // half, because the sizes are estimates and leave out the pack's index
+	for i, g := range sparse {
+		if room -= g.copySize(); (i > 0 && room < 0) || i == convertAtOnce {
+			sparse = sparse[:i]
+			break
+		}
+	}
+	slices.SortFunc(sparse, func(a, b oldSegment) int { return cmp.Or(cmp.Compare(a.q.id, b.q.id), cmp.Compare(a.ID, b.ID)) })
+	return sparse
+}
+
+// copySize estimates the size of the segment's live messages.
+func (g oldSegment) copySize() int64 { return g.Size * int64(g.Live) / int64(g.Entries) }
+
+// copyGains reports whether a copy frees more than a quarter of the size of its segments.
+func copyGains(copySize, segmentsSize int64) bool { return 4*copySize < 3*segmentsSize }
+
+// promiseConversion reserves disk space for a pack with the live messages of some segments, until endMove.
+func (s *Store) promiseConversion(batch []oldSegment) error {
+	var copySize, total int64
 	for _, g := range batch {
-		estimate += g.Size * int64(g.Live) / int64(g.Entries)
+		copySize += g.copySize()
 		total += g.Size
 	}
-	// promisePack reserves disk space for the pack, until endMove. A copy that frees more than a quarter of the segments' size may also use
-	// the space that is kept back from messages.
-	if err := s.promisePack(estimate, 4*estimate < 3*total); err != nil {
-		return err
-	}
-	defer s.endMove()
+	return s.promisePack(copySize, copyGains(copySize, total))
+}
+
+// packSegments copies the live messages of some segments to a new pack, and lists the pack in the manifest.
+func (s *Store) packSegments(batch []oldSegment) error {
 	type ownedFile struct {
 		q    *queue
 		file uint32
@@ -113,7 +151,7 @@ func (s *Store) copySegment(w *pack.Writer, g oldSegment) error {
 		if err != nil || rec.Queue != g.q.id || !isEntry {
 			return err
 		}
-		if _, _, ok := g.q.holdsRecordAt(rec.Entry.Seq, g.ID, uint32(off)); ok {
+		if _, ok := g.q.holdsRecordAt(rec.Entry.Seq, g.ID, uint32(off)); ok {
 			w.Add(record.Locate(&rec, off, size), payload)
 		}
 		return nil
@@ -156,4 +194,12 @@ func (s *Store) removeEmptyDirs() error {
 		s.paging.Unlock()
 	}
 	return err
+}
+
+// holdsRecordAt reports whether the queue still holds the message seq in the record at this file and offset. It also returns the message's slot.
+func (q *queue) holdsRecordAt(seq uint64, file, off uint32) (s slot, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	it, ok := q.idx.get(seq)
+	return it.slot, ok && it.file == file && it.off == off && !q.gone
 }

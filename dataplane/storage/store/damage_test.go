@@ -2,8 +2,6 @@ package store
 
 import (
 	"errors"
-	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -285,7 +283,7 @@ func aged(t *testing.T, format int) *rig {
 		r.fill(q, seq, 1, 60)
 		r.flush()
 	}
-	if err := r.s.runJanitor(); err != nil {
+	if err := r.s.tend(); err != nil {
 		t.Fatal(err)
 	}
 	if n := q.Files(); n < 3 {
@@ -349,33 +347,6 @@ func TestDamageWhileReading(t *testing.T) {
 	r.check(q, 1, 100, 4)
 }
 
-// TestDamageWhileMoving: the janitor meets a damaged record; its queue is told, and everything else moves on.
-func TestDamageWhileMoving(t *testing.T) {
-	r := newRig(t, Options{JournalFileSize: 2000, JournalFiles: 50, Budget: 1, Format: record.Version2})
-	told := make(chan struct{}, 9)
-	q, _, err := r.s.Open(1, backingqueue.Options{Durable: true, OnDamage: func() { told <- struct{}{} }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for seq := uint64(1); seq <= 100; seq++ {
-		r.fill(q, seq, 1, 60)
-		r.flush()
-	}
-	if err := r.s.page(); err != nil { // or the message would be there still
-		t.Fatal(err)
-	}
-	r.flip(firstJournal, 1, 1, 4)
-	r.keepFiles(1)
-	if err := r.s.runJanitor(); err != nil {
-		t.Fatal(err)
-	}
-	<-told
-	r.check(q, 1, 100, 4)
-	if files := r.s.j.Files(); files[0].ID == 1 || !slices.Contains(r.files("data/queues/1"), "0000000001.segment") {
-		t.Error(fmt.Sprint("nothing was moved: ", files))
-	}
-}
-
 // TestFilesVanishWhileRunning: files that are removed or cut under a running store cost the messages that only they had. The store goes on,
 // and everything else moves on.
 func TestFilesVanishWhileRunning(t *testing.T) {
@@ -403,6 +374,7 @@ func TestFilesVanishWhileRunning(t *testing.T) {
 				t.Fatalf("lost %v: what is in memory is written again", lost)
 			}
 			r.keepFiles(1)
+			r.s.UsePacks()
 			if err := r.s.runJanitor(); err != nil {
 				t.Fatal(err)
 			}

@@ -6,37 +6,26 @@
 //
 // # Terms
 //
-//   - A record is alive, or wanted, while a queue's index points to it, and dead afterwards. A hole is a damaged part of a file.
-//   - A position is lost if its message cannot be read any more. The queue drops the message, and lists the position for its owner, which
-//     is the queue's master or mirror on this node.
-//   - The journal (Store.j) is the write-ahead log of all queues. Messages that outlive it are kept in packs, files that all queues share,
-//     or in the older layout in segments, files of one queue. The manifest lists the packs.
-//   - A State is the record that describes a queue without its messages, and to restate is to log it again. An exact State lists all held
-//     and delivered positions, so it supersedes earlier removals.
-//   - The janitor is the goroutine that frees disk space. To retire a journal file is to take it out of the journal and keep its live messages.
+//   - A record is alive, or wanted, while a queue's index points to it, and dead afterwards.
+//   - To restate is to log a queue's [record.State] again. An exact State lists all held and delivered positions, so it supersedes earlier
+//     removals.
+//   - The janitor is the goroutine that frees disk space.
 //   - The pager is the goroutine that frees memory. It writes transient messages to spill files. A flood is when it cannot keep up.
 //   - The scrubber is the goroutine that reads all files regularly to find damage.
-//   - A set is a directory in aside/ with messages of one queue, which an operator can publish again. Users call this quarantine.
-//   - A kept queue is a closed queue that was deleted and may yet be undeleted. The store deletes it when space is short (kept.go).
-//
-// These terms concern disk space:
-//
 //   - The floor is the free space below which messages are refused. The disk alarm blocks publishers earlier, at twice the floor or more.
 //     The disk is tight when it is near that alarm (space.nearAlarm).
-//   - To admit is to take space for a message, and to promise is to take space for a move, which is a copy that the janitor makes in order
-//     to delete an old file (space.go).
-//   - The reserve is a file whose space is released when another program has filled the disk (reserve.go).
-//   - The workspace is a file that holds space for the janitor's copies (workspace.go). A loan is the janitor's use of the workspace or the reserve.
-//   - The cover is a file that holds space for accepted messages which the journal has yet to write (cover.go).
+//
+// Other terms are defined at the top of their files: to retire (retire.go), to admit and to promise (space.go), the reserve (reserve.go),
+// the workspace (workspace.go), a loan (loan.go), the cover (cover.go), a set (aside.go) and a kept queue (kept.go).
 //
 // # What happens to a message
 //
 // Append logs it in the journal that all queues share (package journal) and holds it in the queue's index (index.go), its
 // body in memory. The committer makes it durable and tells the queue's owner. If it is removed soon, that was all: when
 // its journal file gets old nothing in it is alive and the file is dropped. If not, the janitor (janitor.go, retire.go)
-// makes a pack of the file (package pack), and later copies the survivors of sparse packs to a new one (compact.go). Until UsePacks it
-// copies them to segments of their queues instead (segments.go), which are converted afterwards (convert.go). During a disk alarm it
-// copies more (reclaim.go), and while it is behind it slows the publishers (pace.go).
+// makes a pack of the file (package pack), and later copies the survivors of sparse packs to a new one (compact.go). It also
+// converts the segments of older releases to packs (convert.go). It does none of this before UsePacks. During a disk alarm it copies more
+// (reclaim.go), and while it is behind it slows the publishers (pace.go).
 //
 // When bodies take more than the budget the
 // pager (pager.go) forgets those that the disk has, and writes transient ones to disk; Get (read.go) reads them back,
@@ -55,7 +44,7 @@
 //	digests/0000000001.digest      what the journal file of that number holds, without the messages (package journal); .digest2: a copy
 //	journal/0000000001.pack        all queues, what outlived the journal; packs have numbers of their own
 //	digests/0000000001.index       where the messages in the pack of that number are; .index2: a copy
-//	queues/7/0000000001.segment    queue 7, what outlived the journal before UsePacks
+//	queues/7/0000000001.segment    queue 7, what outlived the journal in a release without packs
 //	queues/7/0000000001.transient  transient messages under memory pressure; deleted at start
 //	aside/TIME-NAME                a file that was found here and belongs elsewhere, kept for seven days
 //	aside/TIME-queue-7/            what a copy of queue 7 had to give up: segments, a NOTE of what it is, STATE if it was the whole

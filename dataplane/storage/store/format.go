@@ -11,8 +11,8 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// Versions of the directory's layout. In layoutSegments, messages that outlive the journal are in segments, which are files of one queue
-// each. In layoutPacks, such messages are in packs, which all queues share.
+// Versions of the directory's layout. In layoutSegments, messages that outlive the journal are in segments. In layoutPacks, such messages
+// are in packs.
 const (
 	layoutSegments = 1
 	layoutPacks    = 2
@@ -81,16 +81,15 @@ func (s *Store) checkFormat() error {
 }
 
 // raiseLayout switches the store to packs once UsePacks has allowed them, or a start has found some. FORMAT is rewritten first, so that an
-// older build refuses the store without touching it.
+// older build refuses the store without touching it. On a full disk the file gets its room from the reserve, because the janitor
+// can free no space before the switch.
 func (s *Store) raiseLayout() error {
 	allowed := s.mayPack.Load() || s.packing.Load()
 	if s.layout == layoutPacks || !allowed {
 		return nil
 	}
-	err := vfs.ReplaceFile(s.fs, s.dir("FORMAT"), formatFile(layoutPacks, s.owner))
-	if noRoom(err) {
-		return nil // The janitor frees space in the old layout, and then tries again.
-	} else if err != nil {
+	files := vfs.RetryingWhenFull(s.fs, s.releaseReserve)
+	if err := vfs.ReplaceFile(files, s.dir("FORMAT"), formatFile(layoutPacks, s.owner)); err != nil {
 		return fmt.Errorf("record the store's new format: %w", err)
 	}
 	s.layout = layoutPacks

@@ -89,7 +89,7 @@ func (h *harmed) work(steps int) {
 			h.flush()
 		}
 		if h.rng.IntN(10) == 0 {
-			if err := h.s.runJanitor(); err != nil {
+			if err := h.s.tend(); err != nil {
 				h.t.Fatal(err)
 			}
 		}
@@ -275,8 +275,13 @@ func TestHarm(t *testing.T) {
 			for range seed % 4 {
 				h.harm(other)
 			}
-			for range 2 { // the second start meets nothing of that any more, and knows the same
+			packsFrom := rng.IntN(3) // A store without packs meets the damage at each start.
+			for start := range 3 {   // Each start must know the same.
 				h.start()
+				if start >= packsFrom {
+					h.s.UsePacks()
+					h.must(h.s.runJanitor())
+				}
 				for id := range h.live {
 					if wrong := h.verdict(id); wrong != "" {
 						t.Errorf("queue %d %s; harms: %v", id, wrong, h.harms)

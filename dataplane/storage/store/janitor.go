@@ -14,17 +14,16 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// janitorTasks is the list of chores of the janitor, the background goroutine that frees disk space. There are two kinds of chores: to
-// clear a deleted queue is to free its memory and files, and to tidy a queue is to delete or rewrite those of its own files that are dead
-// or sparse. The janitor also compacts the journal and the packs, which needs no list.
+// janitorTasks is the list of chores of the janitor. There are two kinds of chores: to clear a deleted queue is to free its memory and
+// files, and to tidy a queue is to delete its dead spill files. The janitor also compacts the journal and the packs, which needs no list.
 type janitorTasks struct {
 	mu          sync.Mutex
-	needCleanup map[*queue]struct{}     // queues with files that are dead (without live messages) or sparse
+	needCleanup map[*queue]struct{}     // queues that may have dead spill files
 	deleted     []*queue                // deleted queues whose memory and files are yet to be freed
 	uncleared   map[backingqueue.ID]int // for each ID, how many deleted queues are not freed yet
 }
 
-// requestCleanup asks the janitor to look for dead or sparse files among the queue's segments and spill files.
+// requestCleanup asks the janitor to look for dead files among the queue's spill files.
 func (s *Store) requestCleanup(q *queue) {
 	s.chores.mu.Lock()
 	if s.chores.needCleanup == nil {
@@ -129,8 +128,7 @@ func (c *janitorTasks) giveBack(untidy map[*queue]struct{}, deleted []*queue) {
 	c.deleted = append(deleted, c.deleted...)
 }
 
-// startHelpers starts the background goroutines: the janitor, which frees disk space, the pager, which frees memory, and the scrubber,
-// which looks for damage.
+// startHelpers starts the background goroutines: the janitor, the pager and the scrubber.
 func (s *Store) startHelpers() {
 	if s.o.Passive {
 		return
@@ -207,16 +205,18 @@ func (s *Store) runJanitor() error {
 				return err
 			}
 		}
-		// The store switches to packs here once they are allowed. Until then, a step retires one journal file by moving its live messages
-		// to their queues' segments.
-		if err := s.raiseLayout(); err != nil {
+		if err := s.raiseLayout(); noRoom(err) {
+			short = err
+		} else if err != nil {
 			return err
 		}
-		step := s.retireOneToSegments
-		if s.packing.Load() {
-			step = s.runPackJobs
+		if !s.packing.Load() {
+			return short // Until packs are allowed, the journal and the segments stay as they are.
 		}
-		if worked, err := step(); err != nil || !worked {
+		if err := s.retireDamaged(); err != nil {
+			return err
+		}
+		if worked, err := s.runPackJobs(); err != nil || !worked {
 			return cmp.Or(err, short)
 		}
 		s.work.Unlock() // Let others have the lock: a conversion may take hours, and opening a queue under the ID of a deleted one needs it.
@@ -258,7 +258,7 @@ func (s *Store) clear(q *queue) error {
 	return nil
 }
 
-// tidy deletes a queue's dead spill files. In a store without packs it also deletes or rewrites the queue's dead and sparse segments.
+// tidy deletes a queue's dead spill files.
 func (s *Store) tidy(q *queue) error {
 	for _, f := range q.spill.Files() {
 		if f.Live == 0 {
@@ -267,13 +267,10 @@ func (s *Store) tidy(q *queue) error {
 			}
 		}
 	}
-	if s.packing.Load() {
-		return nil
-	}
-	return s.tidySegments(q)
+	return nil
 }
 
-// dropSpill deletes a spill file, which holds paged-out transient messages, if it still has no live message.
+// dropSpill deletes a spill file if it still has no live message.
 func (q *queue) dropSpill(id uint32) error {
 	q.st.paging.Lock()
 	defer q.st.paging.Unlock()

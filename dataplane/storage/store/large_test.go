@@ -18,10 +18,9 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// onSmallDisk runs a test with a disk of 40 MB, on which messages of 2 MiB get a lane. It runs with packs and with segments.
+// onSmallDisk runs a test with a disk of 40 MB, on which messages of 2 MiB get a lane.
 func onSmallDisk(t *testing.T, test func(t *testing.T, r *rig)) {
 	onSmallDiskWith(t, 0, test)
-	onSmallDiskWith(t, record.Version2, test)
 }
 
 func onSmallDiskWith(t *testing.T, format int, test func(t *testing.T, r *rig)) {
@@ -38,7 +37,7 @@ func (r *rig) tended() uint64 {
 	r.t.Helper()
 	r.flush()
 	r.free()
-	if err := r.s.runJanitor(); err != nil && !noRoom(err) {
+	if err := r.s.tend(); err != nil && !noRoom(err) {
 		r.t.Fatal(err)
 	}
 	return r.free()
@@ -57,8 +56,12 @@ func (r *rig) retireAll() {
 	r.s.work.Lock()
 	defer r.s.work.Unlock()
 	err := r.s.j.RotateAndFlush()
+	retire := r.s.retireToSegments
+	if r.s.packing.Load() {
+		retire = r.s.retire
+	}
 	for _, f := range r.s.j.ClosedFiles() {
-		err = errors.Join(err, r.s.retire(f))
+		err = errors.Join(err, retire(f))
 	}
 	if err != nil {
 		r.t.Fatal(err)
@@ -100,26 +103,6 @@ func TestRoomIsMadeForALargeMessage(t *testing.T) {
 	})
 }
 
-// A file that found no room goes once there is some, although its message is still wanted.
-func TestStuckLaneIsTriedAgain(t *testing.T) {
-	onSmallDiskWith(t, record.Version2, func(t *testing.T, r *rig) {
-		r.s.SetDiskFreeLimit(32 << 20)
-		q, _ := r.open(1)
-		r.s.work.Lock()
-		r.fill(q, 1, 4, 2<<20)
-		r.remove(q, 2, 4)
-		r.flush()
-		r.leave(1 << 20)
-		r.s.work.Unlock()
-		r.tended()
-		r.leave(6 << 20)
-		if free := r.tended(); free < 8<<20 {
-			t.Errorf("%d bytes are free; journal %+v", free, r.s.j.Files())
-		}
-		r.check(q, 1, 1)
-	})
-}
-
 func TestLastQueueIsDeletedOnATightDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Options{})
@@ -133,37 +116,6 @@ func TestLastQueueIsDeletedOnATightDisk(t *testing.T) {
 		r.open(2)
 		r.flush()
 	})
-}
-
-// A sparse segment that cannot be written again does not keep dead files, of the journal or of its queue.
-func TestRewriteWithoutRoom(t *testing.T) {
-	for _, inSegments := range []bool{false, true} {
-		onSmallDiskWith(t, record.Version2, func(t *testing.T, r *rig) {
-			q, _ := r.open(1)
-			r.fill(q, 1, 1, 900<<10)
-			r.fill(q, 2, 9, 10)
-			r.fill(q, 11, 1, 900<<10)
-			r.retireAll()
-			r.fill(q, 12, 3, 1<<20)
-			if inSegments {
-				r.retireAll()
-			}
-			r.s.work.Lock()
-			r.remove(q, 2, 10)
-			r.remove(q, 12, 14)
-			r.flush()
-			r.leave(500 << 10)
-			r.s.work.Unlock()
-			if free := r.tended(); free < 2<<20 {
-				t.Errorf("in segments: %v; %d bytes are free", inSegments, free)
-			}
-			synctest.Wait() // until its round ends, the store's own janitor keeps the queue off the list of chores
-			r.tended()
-			if f := r.s.lookup(1).segs.Files()[0]; f.Live < f.Entries {
-				t.Errorf("the sparse file is still there: %+v", f)
-			}
-		})
-	}
 }
 
 // noRoomBehind fails the writes to a kind of file from an offset on.
@@ -306,7 +258,7 @@ func TestFullAtEveryPointOfLanes(t *testing.T) {
 	for at, reached := int64(1), true; reached && !t.Failed(); at++ {
 		synctest.Test(t, func(t *testing.T) {
 			t.Log("operation", at)
-			r := lanesRig(t, record.Version2)
+			r := lanesRig(t, 0)
 			q, _ := r.open(1)
 			var ops atomic.Int64
 			r.fs.Fault(func(op memfs.Op) error {

@@ -7,9 +7,9 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// To free a file, the janitor must first copy the file's live messages. On a full disk that copy may be larger than the floor, the free
-// space that is kept back from messages, and then no space could ever be freed. So the janitor borrows the space of two preallocated files,
-// the workspace and the reserve. The space on loan is never used for new messages.
+// To free a file, the janitor must first copy the file's live messages. On a full disk that copy may be larger than the floor, and then no
+// space could ever be freed. So the janitor borrows the space of two preallocated files, the workspace and the reserve. The space on loan
+// is never used for new messages.
 
 // loanDelay is how long the janitor waits for other space before it borrows the reserve, which is meant for a disk that another program has
 // filled.
@@ -37,6 +37,12 @@ func (s *Store) janitorHeadroom() int64 {
 	return janitorHeadroom
 }
 
+// roomForFreeingCopy returns the size of the largest copy that promiseForFreeingCopy would allow now. Other files cannot use the space that
+// the journal has preallocated.
+func (s *Store) roomForFreeingCopy() int64 {
+	return s.space.left.Load() - s.j.PreallocatedBytes() + s.janitorHeadroom()
+}
+
 // mayBorrowReserve reports whether the janitor has been without room for loanDelay, after which it may borrow the reserve.
 func (s *Store) mayBorrowReserve() bool {
 	return !s.stuckAt.IsZero() && time.Since(s.stuckAt) >= loanDelay
@@ -54,9 +60,8 @@ func (s *Store) promiseForFreeingCopy(n int64) error {
 		s.borrowWorkspace()
 	}
 	err = s.reserveForJanitor(n, d.janitorsFloor())
-	// The reserve is borrowed only after the wait, and only if the copy would then fit into the room for messages (left), less what the
-	// journal has allocated and not written (PreallocatedBytes), plus the janitor's headroom.
-	if !errors.Is(err, backingqueue.ErrFull) || !s.mayBorrowReserve() || n > d.left.Load()-s.j.PreallocatedBytes()+s.janitorHeadroom() {
+	// The reserve is borrowed only after the wait, and only if the copy would then fit.
+	if !errors.Is(err, backingqueue.ErrFull) || !s.mayBorrowReserve() || n > s.roomForFreeingCopy() {
 		return err
 	}
 	s.borrowWorkspace()

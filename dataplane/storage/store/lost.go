@@ -135,8 +135,8 @@ func (h *handle) Lost() []backingqueue.Range {
 	return h.q.lostRanges()
 }
 
-// dropDamagedIn handles the holes (damaged parts) of a file for each of the queues. Messages whose records overlap a hole are dropped as lost,
-// unless they are still in memory, in which case they are written to the journal again.
+// dropDamagedIn handles the holes of a file for each of the queues. Messages whose records overlap a hole are dropped as lost, unless they
+// are still in memory, in which case they are written to the journal again.
 func (s *Store) dropDamagedIn(file uint32, holes []record.Hole, queues []*queue) error {
 	if len(holes) == 0 {
 		return nil

@@ -397,7 +397,7 @@ func (p *pair) match(id backingqueue.ID, from, to backingqueue.LSN) {
 
 // settle lets the janitor finish, and checks what the packs take.
 func (p *pair) settle() {
-	if err := errors.Join(p.disk.j.Flush(), p.disk.runJanitor()); err != nil {
+	if err := errors.Join(p.disk.j.Flush(), p.disk.tend()); err != nil {
 		p.fatalf("tend: %v", err)
 	}
 	var size, live int64

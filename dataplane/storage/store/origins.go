@@ -6,9 +6,8 @@ import (
 )
 
 // origins lets a queue find a message by its publish without reading the disk (Queue.Find), as a master does when a publish is sent again.
-// It records who published each message of a chunk of the index: the Ref of the origin (a publishing channel), and the number of the
-// publish within that origin. A chunk covers chunkSpan consecutive positions, and its bitmap present has a bit for each position that holds
-// a message.
+// It records who published each message of a chunk of the index: the Ref of the origin, and the number of the publish within that origin. A
+// chunk covers chunkSpan consecutive positions, and its bitmap present has a bit for each position that holds a message.
 //
 // Two common patterns need no memory for each message: consecutive numbers of one origin, and one number of consecutive origins, as with
 // dead letters and moved messages. Otherwise each message has a code, which consists of the index of an originLine and the distance of the

@@ -6,10 +6,10 @@ import (
 	"warren/dataplane/storage/pack"
 )
 
-// This file applies back-pressure to publishers when compaction cannot keep up. Publishers can leave the janitor, which compacts the packs,
-// too little of the disk's bandwidth, and the packs then outgrow their bound, which is twice the size of their live messages plus some
-// slack (pack.Excess). So while the janitor is behind, publishers may write only half as much as it copies. Such a copy frees more than it
-// writes, so the janitor catches up.
+// This file applies back-pressure to publishers when compaction cannot keep up. Publishers can leave the janitor too little of the disk's
+// bandwidth, and the packs then outgrow their bound, which is twice the size of their live messages plus some slack (pack.Excess). So while
+// the janitor is behind, publishers may write only half as much as it copies. Such a copy frees more than it writes, so the janitor catches
+// up.
 
 // behindFiles is by how many files the packs may grow beyond their bound before publishers are slowed.
 const behindFiles = 2

@@ -31,9 +31,9 @@ func (s *Store) SetBudget(bytes int64) {
 	}
 }
 
-// page is the work of the pager, the goroutine that frees memory. It drops messages from memory until those that are also on disk fit into
-// the cache, and all fit into the budget. Transient messages are written to spill files first. It starts with the queue that has most in
-// memory, and within a queue at the tail, which is needed last.
+// page is the work of the pager. It drops messages from memory until those that are also on disk fit into the cache, and all fit into the
+// budget. Transient messages are written to spill files first. It starts with the queue that has most in memory, and within a queue at the
+// tail, which is needed last.
 func (s *Store) page() error {
 	s.paging.Lock()
 	defer s.paging.Unlock()

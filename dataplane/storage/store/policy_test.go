@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"warren/dataplane/storage/backingqueue"
-	"warren/dataplane/storage/journal"
 	"warren/dataplane/storage/pack"
 	"warren/dataplane/storage/record"
 )
@@ -193,30 +192,6 @@ func TestOnlyAClosedQueueWithMessagesIsListedAsKept(t *testing.T) {
 	})
 }
 
-func TestRetirementWaitsForABurstOnlyIfItWouldFreeLittle(t *testing.T) {
-	withIdleStore(t, smallTotal, func(r *idleStore) {
-		r.fill(r.q, 2, 1, 100)
-		r.must(r.s.j.RotateAndFlush())
-		r.fill(r.q, 3, 10, 1000)
-		r.flush()
-		r.s.burst.turn()
-		waits := func(burst, room int64) bool {
-			size := r.s.journalSize()
-			r.s.o.Burst = size + burst
-			r.d.free.Store(r.d.alarm() + burstRoom*size + room)
-			return r.s.waitsForBurst()
-		}
-		wantEqual(r, "it waits at both limits", waits(0, 0), true)
-		wantEqual(r, "it waits with a larger journal", waits(-1, 0), false)
-		wantEqual(r, "it waits with less room", waits(0, -1), false)
-		time.Sleep(burstPause)
-		wantEqual(r, "it waits after a pause", waits(0, 0), false)
-		r.s.burst.turn()
-		r.remove(r.q, 1, 2)
-		wantEqual(r, "it waits although the oldest file is dead", waits(0, 0), false)
-	})
-}
-
 func TestRemovalOfMoreThanHalfOfAQueueCountsAsAPurge(t *testing.T) {
 	for _, c := range []struct {
 		removed []backingqueue.Range
@@ -274,20 +249,6 @@ func TestOnlyACopyThatGainsMuchOrEndsAnAlarmMayUseTheFloor(t *testing.T) {
 			wantEqual(r, "the copy fits", err == nil, c.fits)
 		}
 		wantEqual(r, "size of a copy with its index", copySize(pack.Info{Pack: record.Pack{Size: 1000}, IndexSize: 100, Live: 300}), 330)
-	})
-}
-
-func TestRetirementThatFoundNoRoomIsRepeatedOnlyAfterAChange(t *testing.T) {
-	withIdleStore(t, smallTotal, func(r *idleStore) {
-		r.s.stuck = journal.FileInfo{ID: 1, Live: 100, Size: 5000}
-		for _, c := range []struct {
-			id         uint32
-			live, room int64
-			pointless  bool
-		}{{1, 76, 4999, true}, {2, 76, 4999, false}, {1, 75, 4999, false}, {1, 76, 5000, false}} {
-			r.d.left.Store(c.room + r.s.j.PreallocatedBytes())
-			wantEqual(r, "pointless", r.s.retryIsPointless(journal.FileInfo{ID: c.id, Live: c.live}), c.pointless)
-		}
 	})
 }
 

@@ -2,8 +2,8 @@ package store
 
 import "warren/dataplane/storage/backingqueue"
 
-// PublishedBy returns the positions within a range whose messages were published by the origin (a publishing channel) with the given Ref,
-// as ascending runs. It reads only the index. A queue uses it to find the messages that a restore from a backup has published.
+// PublishedBy returns the positions within a range whose messages were published by the origin with the given Ref, as ascending runs. It
+// reads only the index. A queue uses it to find the messages that a restore from a backup has published.
 func (h *handle) PublishedBy(ref uint64, within backingqueue.Range) (runs []backingqueue.Range) {
 	h.q.mu.Lock()
 	defer h.q.mu.Unlock()

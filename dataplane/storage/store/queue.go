@@ -23,8 +23,8 @@ import (
 
 // queue is one queue of the store, open or not. Its lock is never held while the disk is read or written.
 //
-// The queue logs each change as a record in the journal. A State is the record that describes the whole queue except for its messages. An
-// LSN (log sequence number) counts the changes since the queue was opened, so that the owner can ask which are durable.
+// The queue logs each change as a record in the journal. An LSN (log sequence number) counts the changes since the queue was opened, so
+// that the owner can ask which are durable.
 type queue struct {
 	st *Store
 	id backingqueue.ID
@@ -122,7 +122,7 @@ func (q *queue) open(o backingqueue.Options, fresh bool) (*handle, error) {
 // run.
 const maxStateRuns = 256
 
-// putState logs the queue's State, which is all of the queue but its entries. The caller holds the queue's lock.
+// putState logs the queue's [record.State]. The caller holds the queue's lock.
 func (q *queue) putState() error {
 	state := q.state()
 	head := record.AppendState(q.recordHead(record.TypeState), state)
@@ -300,7 +300,7 @@ func (q *queue) reportFreed(f freedRecords) {
 		}
 	case file&segment.IDBit != 0:
 		if q.segs.RemoveLive(file, n) {
-			q.st.requestCleanup(q)
+			q.st.signal(q.st.wakeJanitor)
 		}
 	case file&segment.VolatileBit != 0:
 		if q.spill.RemoveLive(file, n) {

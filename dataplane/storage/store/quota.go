@@ -20,8 +20,7 @@ const (
 	// probeEvery is the least time between two probes. A slow probe is followed by a pause of probeRest times its duration.
 	probeEvery = time.Second
 	probeRest  = 10
-	// ampleFloors is how much space must be usable for the store to trust the file system's figure again, in multiples of the floor, the
-	// free space below which messages are refused.
+	// ampleFloors is how much space must be usable for the store to trust the file system's figure again, in multiples of the floor.
 	ampleFloors = 16
 )
 

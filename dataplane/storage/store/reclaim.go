@@ -7,10 +7,9 @@ import (
 	"warren/dataplane/storage/pack"
 )
 
-// During a disk alarm, the janitor, which frees disk space, also compacts packs (files shared by all queues) whose messages are mostly
-// still alive. The reason is that the purge of one queue may leave only a small part of each pack dead. Such a copy writes much more than
-// it frees. So the janitor makes it only if the copies together can end the alarm, and pack.Info.ReclaimableAt decides which dead bytes count for
-// that.
+// During a disk alarm, the janitor also compacts packs whose messages are mostly still alive. The reason is that the purge of one queue may
+// leave only a small part of each pack dead. Such a copy writes much more than it frees. So the janitor makes it only if the copies
+// together can end the alarm, and pack.Info.ReclaimableAt decides which dead bytes count for that.
 
 // minJournalGain is how many bytes must be dead in the journal for its current file to be retired early.
 const minJournalGain = 64 << 10

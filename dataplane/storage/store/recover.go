@@ -16,8 +16,7 @@ import (
 )
 
 // recovery is the state of a start while it rebuilds the queues from disk. The journal is read twice. The first reading (survey) finds each
-// queue's newest State, the record that describes a queue without its messages. The second reading replays all records, and recovery is its
-// journal.Visitor.
+// queue's newest State. The second reading replays all records, and recovery is its journal.Visitor.
 type recovery struct {
 	s       *Store
 	queues  map[backingqueue.ID]*queueRecovery
@@ -105,7 +104,7 @@ func (s *Store) noteBoot() {
 }
 
 // committed is called by the journal after each commit. It wakes the janitor if a new file was begun, and the pager if memory holds too
-// much. It also trims the cover, the preallocated file that holds disk space for accepted messages which the journal has yet to write.
+// much. It also trims the cover.
 func (s *Store) committed(rotated bool) {
 	if rotated {
 		s.burst.turn()
@@ -162,31 +161,31 @@ func (r *recovery) closeFiles() error {
 }
 
 // finish runs once the journal can be written. It deletes the old quarantined files that belong to no known queue, and switches the store
-// to packs if that is due. If recovery has met damage, finish retires the old journal files so that the next start does not meet the damage
-// again. On a full disk that is left to the next start.
+// to packs if that is due. If recovery has met damage, finish records the losses and retires the old journal files, so that the next start
+// does not meet the damage again. On a full disk that is left to the next start.
 func (r *recovery) finish() error {
 	s := r.s
 	s.work.Lock()
 	defer s.work.Unlock()
 	s.sweepAside()
-	if err := s.raiseLayout(); err != nil {
+	if err := s.raiseLayout(); err != nil && !noRoom(err) { // without room, the janitor tries again
 		return err
 	}
 	if len(r.damages) == 0 && !r.damaged {
 		return nil
 	}
-	err := r.retireDamaged()
-	if noRoom(err) {
-		s.log.Warn("disk full: damaged files are set aside at the next start", "error", err)
-		return nil
+	if err := r.logStates(); err != nil {
+		return s.leaveDamageIfFull(err)
 	}
-	return err
+	s.damagedJournal = &damagedJournal{newest: r.newest, damages: r.damages}
+	if !s.packing.Load() {
+		return nil // The janitor retires the files once packs are allowed.
+	}
+	return s.retireDamaged()
 }
 
-// retireDamaged gets rid of the damaged journal files. It logs every queue's State, with its losses, and the manifest. It then retires all
-// journal files that the start has found, and removes the digests of the lost ones.
-func (r *recovery) retireDamaged() error {
-	s := r.s
+// logStates logs every queue's State, with its losses, and waits until the States are durable.
+func (r *recovery) logStates() error {
 	for _, rq := range r.queues {
 		rq.q.mu.Lock()
 		err := rq.q.putState()
@@ -195,28 +194,53 @@ func (r *recovery) retireDamaged() error {
 			return err
 		}
 	}
-	if err := s.j.Flush(); err != nil {
+	return r.s.j.Flush()
+}
+
+// damagedJournal is the journal that a start has found, if that start has met damage.
+type damagedJournal struct {
+	newest  uint32 // ID of the newest file
+	damages []journal.Damage
+}
+
+// retireDamaged makes one attempt to get rid of Store.damagedJournal, if there is one. The store must use packs.
+func (s *Store) retireDamaged() error {
+	found := s.damagedJournal
+	if found == nil {
+		return nil
+	}
+	s.damagedJournal = nil
+	return s.leaveDamageIfFull(found.retire(s))
+}
+
+// retire logs the manifest, retires all journal files that the start has found, and removes the digests of the lost ones.
+func (d *damagedJournal) retire(s *Store) error {
+	if err := s.commitManifest(nil); err != nil {
 		return err
 	}
-	if s.packing.Load() {
-		if err := s.commitManifest(nil); err != nil {
-			return err
-		}
-	}
 	for _, f := range s.j.Files() {
-		if f.ID > r.newest {
+		if f.ID > d.newest {
 			break
 		}
 		if err := s.retire(f); err != nil {
 			return err
 		}
 	}
-	for _, d := range r.damages {
-		if err := s.j.RemoveDigest(d.File); err != nil {
+	for _, damage := range d.damages {
+		if err := s.j.RemoveDigest(damage.File); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// leaveDamageIfFull turns a lack of disk space into a warning, and returns any other error.
+func (s *Store) leaveDamageIfFull(err error) error {
+	if noRoom(err) {
+		s.log.Warn("disk full: damaged files are set aside at the next start", "error", err)
+		return nil
+	}
+	return err
 }
 
 // get returns the queue that is being rebuilt under an ID, and creates it at the first call.

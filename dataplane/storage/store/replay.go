@@ -12,9 +12,9 @@ import (
 // without its messages. A gap is a journal file that has lost records of unknown queues. The records of each queue are numbered, so the
 // queue's next record shows whether the gap has cost it any.
 //
-// Messages that have outlived their journal file are in packs, which all queues share, or, from before the store used packs, in segments,
-// which belong to one queue. Both are loaded before the journal is replayed. A queueRecovery collects the damage of one queue in two
-// fields: what is its description, and more says that messages may be lost whose positions are unknown.
+// Messages that have outlived their journal file are in packs or, from before the store used packs, in segments. Both are loaded before the
+// journal is replayed. A queueRecovery collects the damage of one queue in two fields: what is its description, and more says that messages
+// may be lost whose positions are unknown.
 
 // Record implements segment.Loader. It applies one record of a segment to the queue. A message replaces an earlier one at the same
 // position.
@@ -109,8 +109,7 @@ func (r *recovery) Record(pos journal.Pos, payload []byte) error {
 	return nil
 }
 
-// Lost implements journal.Visitor. It records a run of messages as lost, which the journal file lacks although its digest (a summary of the
-// file, kept separately) lists them.
+// Lost implements journal.Visitor. It records a run of messages as lost, which the journal file lacks although its digest lists them.
 func (r *recovery) Lost(file uint32, op record.Op) error {
 	rq := r.life(op.Queue)
 	if rq == nil {

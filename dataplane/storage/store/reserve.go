@@ -24,8 +24,7 @@ const (
 	startFile    = "RESERVED.start"
 )
 
-// reserveOf returns the size of the reserve for a disk of total bytes. The same size is the floor, the free space below which messages are
-// refused.
+// reserveOf returns the size of the reserve for a disk of total bytes. The same size is the floor.
 func reserveOf(total uint64) int64 {
 	return min(max(int64(total/reserveShare), reserveLeast), reserveMost)
 }

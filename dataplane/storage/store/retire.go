@@ -12,13 +12,16 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// To retire a journal file is to take it out of the journal and keep its live messages. Retiring logs the queues' States (records that
-// describe a queue without its messages) and the manifest of packs again. So it happens only if the journal is restateShare times as large
-// as those records, or restateShareTight times on a nearly full disk.
+// To retire a journal file is to take it out of the journal and keep its live messages. Retiring logs the queues' States and the manifest
+// of packs again. So it happens only if the journal is restateShare times as large as those records, or restateShareTight times on a nearly
+// full disk.
 const (
 	restateShare      = 8
 	restateShareTight = 2
 )
+
+// relocateBatch is how many entries are visited at a time under a queue's lock, so that the queue's owner does not wait long for the lock.
+const relocateBatch = 1024
 
 // wholeFile describes the damage of a missing file: one hole that covers all of it.
 var wholeFile = []record.Hole{{To: math.MaxInt64}}
@@ -81,11 +84,8 @@ func (s *Store) restatedSize() int64 {
 }
 
 // retire takes the oldest file out of the journal. The file becomes a pack if it has live messages, and is deleted otherwise. Its content
-// is neither read nor copied. A store that does not use packs yet copies the messages to segments instead.
+// is neither read nor copied. The store must use packs.
 func (s *Store) retire(f journal.FileInfo) error {
-	if !s.packing.Load() {
-		return s.retireToSegments(f)
-	}
 	if err := s.j.Full(); err != nil {
 		return err
 	}

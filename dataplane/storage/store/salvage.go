@@ -21,8 +21,7 @@ import (
 // that they can be published again (salvaged; see salvage_read.go). Besides its segments, a set has a NOTE, which says what the messages
 // are, and a PROGRESS, which says how far they have been published.
 
-// Label describes a set, which is a directory in aside/ with quarantined messages of one queue. It holds what only the store's caller
-// knows: the queue's name, and why its messages were set aside.
+// Label describes a set. It holds what only the store's caller knows: the queue's name, and why its messages were set aside.
 type Label struct {
 	VHost, Name string // of the queue; empty if unknown
 	Why         string

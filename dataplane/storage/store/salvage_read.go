@@ -17,8 +17,8 @@ import (
 	"warren/dataplane/storage/segment"
 )
 
-// A set's directory holds segments, which are the files with its messages, and two small files: the NOTE says which queue the messages come
-// from and how many there are, and the PROGRESS says how far they have been published again.
+// A set's directory holds segments and two small files: the NOTE says which queue the messages come from and how many there are, and the
+// PROGRESS says how far they have been published again.
 
 // QuarantineReader is an open set: a directory of quarantined messages that is being read, so that they can be published again. While it is open,
 // nobody else can read it and it does not expire. It is not safe for concurrent use. It takes 40 bytes of memory for each message of the

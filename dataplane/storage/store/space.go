@@ -12,8 +12,8 @@ import (
 
 // This file accounts for disk space. The disk must never run full, because then no message could be removed either, and no node could
 // start. So the store refuses messages while the free space is below the floor, which is left for removals, for the metadata, and for the
-// janitor, which frees space by copying live messages out of old files. To admit is to reserve space for a message, and to promise is to
-// reserve space for a copy by the janitor (a move). The disk is measured only now and then, and space.left counts down in between.
+// janitor. To admit is to reserve space for a message, and to promise is to reserve space for a copy by the janitor (a move). The disk is
+// measured only now and then, and space.left counts down in between.
 //
 // A mirror cannot refuse a message that its master has accepted, because the removals that would make room arrive behind that message. Such
 // messages may use three quarters of the floor.
@@ -66,9 +66,8 @@ func (s *Store) openSpace() error {
 }
 
 // measure asks the file system for its free space, and recomputes from it the room for messages, the alarm, and whether the disk is tight.
-// It also resizes the files that hold space in advance. It refills the reserve, which is for a full disk, and the workspace, which is for
-// the janitor's copies. It shrinks the cover, which is for accepted messages that the journal has yet to write, if the cover has not been
-// needed since the last call.
+// It also resizes the files that hold space in advance. It refills the reserve and the workspace. It shrinks the cover if the cover has not
+// been needed since the last call.
 func (s *Store) measure() error {
 	d := &s.space
 	d.mu.Lock()

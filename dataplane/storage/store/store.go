@@ -46,9 +46,6 @@ type Options struct {
 	Passive bool
 	// JournalFiles is the journal's share of the disk, in files besides the one that is being written; 0 means 4.
 	JournalFiles int
-	// Burst is the size in bytes up to which the journal may exceed JournalFiles while a backlog grows fast, in a store without packs; 0
-	// allows no excess.
-	Burst int64
 	// ScrubEvery is how often every file is read to check it for damage; 0 means a day.
 	ScrubEvery time.Duration
 	Log        *slog.Logger
@@ -71,10 +68,6 @@ const cachedFiles = 64
 var ErrFormat = errors.New("data directory has a newer format")
 
 // Store keeps a node's queues in a directory. Make one with Open. Its methods may be called from any goroutine.
-//
-// Messages are written to a journal that all queues share. Those that outlive their journal file are kept in packs, which are also shared,
-// or in the older layout in segments of their queue. Three background goroutines serve the store: the janitor frees disk space, the pager
-// frees memory, and the scrubber checks files for damage.
 type Store struct {
 	o      Options
 	fs     *vfs.DescriptorLimitedFS
@@ -94,33 +87,32 @@ type Store struct {
 	published atomic.Bool
 	ahead     readAhead
 
-	owner            journal.Ownership // distinguishes this store's files from those of other stores
-	format           atomic.Int32      // version of the format of new files
-	layout           int               // the layout version in the file FORMAT; guarded by work
-	mayPack          atomic.Bool       // UsePacks was called
-	packing          atomic.Bool       // the store uses packs; changed only under work
-	converted        bool              // no queue has segments any more; guarded by work
-	manifest         manifest          // records which packs and journal files must exist
-	space            space             // the account of the disk space
-	spaceReservation spaceReservation  // holds space for accepted messages that are not written yet
-	complete         completeness      // the content of the file COMPLETE
-	budget           atomic.Int64      // the limit for message bodies in memory
-	work             vfs.DiskLock      // Held by whoever moves records between files: the janitor, SetAside or recovery.
-	paging           vfs.DiskLock      // Held while spill files of transient messages are written or deleted; taken after work.
-	chores           janitorTasks      // the janitor's list of jobs
-	keptQueues       keptQueues        // the closed queues that give way to other uses of the disk
-	burst            burst             // tracks whether the journal is growing fast
-	pace             pace              // slows this node's publishers
-	// The journal file that could not be retired for lack of disk space, with the size that it needed; guarded by work.
-	stuck          journal.FileInfo
-	stuckAt        time.Time                     // since when the janitor has lacked disk space; guarded by work
-	workLeftUndone atomic.Bool                   // the janitor has left work undone for lack of disk space
-	wakeJanitor    chan struct{}                 // wakes the janitor
-	wakePager      chan struct{}                 // wakes the pager
-	calm           atomic.Pointer[chan struct{}] // Publishers wait on this channel while too many bodies are in memory; nil otherwise.
-	stopping       atomic.Bool
-	end            chan struct{}  // closed when stopping is set
-	helpers        sync.WaitGroup // janitor, pager and scrubber
+	owner            journal.Ownership             // distinguishes this store's files from those of other stores
+	format           atomic.Int32                  // version of the format of new files
+	layout           int                           // the layout version in the file FORMAT; guarded by work
+	mayPack          atomic.Bool                   // UsePacks was called
+	packing          atomic.Bool                   // the store uses packs; changed only under work
+	converted        bool                          // no queue has segments any more; guarded by work
+	manifest         manifest                      // records which packs and journal files must exist
+	space            space                         // the account of the disk space
+	spaceReservation spaceReservation              // holds space for accepted messages that are not written yet
+	complete         completeness                  // the content of the file COMPLETE
+	budget           atomic.Int64                  // the limit for message bodies in memory
+	work             vfs.DiskLock                  // Held by whoever moves records between files: the janitor, SetAside or recovery.
+	paging           vfs.DiskLock                  // Held while spill files of transient messages are written or deleted; taken after work.
+	chores           janitorTasks                  // the janitor's list of jobs
+	keptQueues       keptQueues                    // the closed queues that give way to other uses of the disk
+	burst            burst                         // tracks whether the journal is growing fast
+	pace             pace                          // slows this node's publishers
+	damagedJournal   *damagedJournal               // the files that wait for retireDamaged; guarded by work
+	stuckAt          time.Time                     // since when the janitor has lacked disk space; guarded by work
+	workLeftUndone   atomic.Bool                   // the janitor has left work undone for lack of disk space
+	wakeJanitor      chan struct{}                 // wakes the janitor
+	wakePager        chan struct{}                 // wakes the pager
+	calm             atomic.Pointer[chan struct{}] // Publishers wait on this channel while too many bodies are in memory; nil otherwise.
+	stopping         atomic.Bool
+	end              chan struct{}  // closed when stopping is set
+	helpers          sync.WaitGroup // janitor, pager and scrubber
 
 	deletedMoves *moveGroup // the deleted queues that are being moved into quarantine
 	// For each set in quarantine that a deleted queue is still being moved into, by name, the asideCount that it will have when it is
@@ -212,7 +204,8 @@ func (s *Store) Upgrade() {
 }
 
 // UsePacks makes the store keep old messages in packs, and convert its segments in the background. It does not wait for the disk. Builds
-// that know no packs cannot open the store afterwards.
+// that know no packs cannot open the store afterwards. Before the call, a store without packs retires no journal file and deletes no
+// segment, so it should not be given messages.
 func (s *Store) UsePacks() {
 	s.Upgrade()
 	if !s.mayPack.Swap(true) {

@@ -10,8 +10,8 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// liveMessages lists the live messages of a pack, which are those that a queue's index still points to. If the pack is damaged and has lost
-// its index, the messages that cannot be listed are dropped as lost.
+// liveMessages lists the live messages of a pack. If the pack is damaged and has lost its index, the messages that cannot be listed are
+// dropped as lost.
 func (s *Store) liveMessages(p record.Pack) (pack.Source, error) {
 	source := pack.Source{Pack: p, Wanted: &record.Locations{}}
 	locations, complete, err := s.packs.Locations(p)

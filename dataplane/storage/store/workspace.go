@@ -7,9 +7,9 @@ import (
 	"warren/dataplane/base/files/vfs"
 )
 
-// The workspace is a preallocated file that holds disk space for compaction. The janitor, which frees disk space, can delete a file only
-// after it has copied the file's live messages, and on a large disk the files are larger than the reserve (reserve.go). So the workspace
-// has the size of the largest file, and only the janitor may use its space.
+// The workspace is a preallocated file that holds disk space for compaction. The janitor can delete a file only after it has copied the
+// file's live messages, and on a large disk the files are larger than the reserve (reserve.go). So the workspace has the size of the
+// largest file, and only the janitor may use its space.
 const workspaceFile = "journal/workspace.dropped" // every version removes a file of that name at its start
 
 // workspaceNeeded returns the size that the workspace should have, or 0 if none is needed. The size is rounded up, so that the file seldom

@@ -90,7 +90,7 @@ func New(cfg Config) *Storage {
 func (s *Storage) Open(budget int64) error {
 	opening, fatal := time.Now(), make(chan error, 1)
 	opened, err := store.Open(store.Options{
-		Dir: s.cfg.Dir, FS: s.cfg.Files, Budget: budget, Burst: store.DefaultBurst, Log: s.cfg.Log,
+		Dir: s.cfg.Dir, FS: s.cfg.Files, Budget: budget, Log: s.cfg.Log,
 		OnFatal: func(err error) { fatal <- err }, OnSynced: s.cfg.OnCommit,
 		OnOverload: s.cfg.OnPressure, OnLow: s.cfg.OnPressure, Pools: s.cfg.Pools, JournalFileSize: s.cfg.JournalFileSize,
 		Format: record.Version1, // the oldest format, until the cluster's feature flags allow a newer one

@@ -18,6 +18,7 @@ import (
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/integration/cluster"
 	"warren/integration/harness"
+	"warren/metadata/base/must"
 )
 
 func mentions(t *testing.T, text string, all ...string) {
@@ -124,42 +125,36 @@ func loseOldCluster(t *testing.T, old, c *cluster.Cluster) {
 func TestHTTPCarriesBytes(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 1)
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	post := func(path, body string) string {
 		answer, err := http.Post(strings.Replace(c.HTTPAddress(1), "//", "//guest:guest@", 1)+"/api/queues/%2F/"+path, "application/json", strings.NewReader(body))
-		must(err)
+		must.Succeed(t, err)
 		defer answer.Body.Close()
 		text, err := io.ReadAll(answer.Body)
-		must(err)
+		must.Succeed(t, err)
 		return string(text)
 	}
 	nc, err := net.Dial("tcp", c.Address(1))
-	must(err)
+	must.Succeed(t, err)
 	conn, err := amqpclient.Connect(nc, amqpclient.Login{VHost: "/", User: "guest", Password: "guest", Mechanisms: []string{"PLAIN"}})
-	must(err)
+	must.Succeed(t, err)
 	defer conn.Close(harness.Hang)
 	ch, err := conn.Channel()
-	must(harness.FirstOf(err, ch.Confirm()))
+	must.Succeed(t, harness.FirstOf(err, ch.Confirm()))
 	for _, name := range []string{"from", "to"} {
 		_, err = ch.QueueDeclare(door.QueueDeclare{Name: name, Durable: true})
-		must(err)
+		must.Succeed(t, err)
 	}
 	all := bridgetest.Awkward()[:5] // a client cannot send the last
 	for _, properties := range all {
-		must(ch.Publish(amqpclient.Content{RoutingKey: "from", Properties: properties}, false))
+		must.Succeed(t, ch.Publish(amqpclient.Content{RoutingKey: "from", Properties: properties}, false))
 		_, err = ch.AwaitVerdict(t.Context())
-		must(err)
+		must.Succeed(t, err)
 	}
 	mentions(t, post("from/get", `{"count":5,"ackmode":"ack_requeue_true","encoding":"auto"}`), `"cluster_id":""`, `"priority":0`, `"ids":[1,1,`, `"deep":[[[`)
 	mentions(t, post("from/move", `{"to":"to"}`), `"moved":5`)
 	for i, want := range all {
 		d, _, err := ch.Get("to")
-		must(err)
+		must.Succeed(t, err)
 		if !bytes.Equal(d.Properties, want) {
 			t.Errorf("message %d: got %.80q, want %.80q", i, d.Properties, want)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"warren/integration/cluster"
 	"warren/integration/harness"
+	"warren/metadata/base/must"
 )
 
 // awaitDigests waits until a snapshot of a node's disk tells where its journal ends. A write may be under way.
@@ -71,24 +72,18 @@ func TestBackupFromDataIsCompleteOnlyWithProof(t *testing.T) {
 func TestBackupFromDataDoubtsAJournalThatIsAheadOfItsDigests(t *testing.T) {
 	t.Parallel()
 	p, c := &backupPage{t: t, root: t.TempDir()}, cluster.Start(t, 1)
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	var queues []string
 	for i := range 100 {
 		queues = append(queues, fmt.Sprintf(`{"vhost":"/","name":"q%d","durable":true}`, i))
 	}
 	file := filepath.Join(p.root, "definitions.json")
-	check(os.WriteFile(file, []byte(`{"queues":[`+strings.Join(queues, ",")+`]}`), 0o600))
+	must.Succeed(t, os.WriteFile(file, []byte(`{"queues":[`+strings.Join(queues, ",")+`]}`), 0o600))
 	c.Ctl(1, "import_definitions", file) // the IDs of later queues are above the Raft index
 	harness.DeclareQueue(t, c, 1, "orders")
 	publishOrders(t, c, 1, 0, 20)
 	p.shell(c, "warren backup create -n rabbit@host1 /backup/nightly", 0)
 	digests := filepath.Join(c.DataDir(1), "queues", "digests")
-	check(os.CopyFS(filepath.Join(p.root, "digests"), os.DirFS(digests)))
+	must.Succeed(t, os.CopyFS(filepath.Join(p.root, "digests"), os.DirFS(digests)))
 	publishOrders(t, c, 1, 20, 30)
 	p.shell(c, "warren backup create -n rabbit@host1 /backup/nightly", 0)
 	awaitDigests(t, c, 1)
@@ -96,8 +91,8 @@ func TestBackupFromDataDoubtsAJournalThatIsAheadOfItsDigests(t *testing.T) {
 
 	create := "warren backup create /backup/rescue --from-data " + c.DataDir(1)
 	p.says(p.shell(c, create, 0), "is complete: 30 messages", "not stopped in order")
-	check(os.RemoveAll(digests))
-	check(os.Rename(filepath.Join(p.root, "digests"), digests))
+	must.Succeed(t, os.RemoveAll(digests))
+	must.Succeed(t, os.Rename(filepath.Join(p.root, "digests"), digests))
 	p.says(p.shell(c, create, 69), "is partial", "when its node died")
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"warren/integration/cluster"
 	"warren/integration/harness"
+	"warren/metadata/base/must"
 )
 
 // BenchmarkBackup backs up and restores a queue of messages of 1 KiB with a copy on each node, while another queue is busy. It compares
@@ -61,27 +62,20 @@ type backupBench struct {
 	c *cluster.Cluster
 }
 
-func (r backupBench) must(err error) {
-	r.b.Helper()
-	if err != nil {
-		r.b.Fatal(err)
-	}
-}
-
 func (r backupBench) channel() *amqp.Channel {
 	conn, err := amqp.Dial(r.c.URI(1))
-	r.must(err)
+	must.Succeed(r.b, err)
 	r.b.Cleanup(func() { _ = conn.Close() })
 	ch, err := conn.Channel()
-	r.must(err)
-	r.must(ch.Confirm(false))
+	must.Succeed(r.b, err)
+	must.Succeed(r.b, ch.Confirm(false))
 	return ch
 }
 
 func (r backupBench) fill(messages int) {
 	_, err := r.channel().QueueDeclare("backlog", true, false, false, false, nil)
-	r.must(err)
-	r.must(harness.FillFast(r.b.Context(), r.c.URI(1), "backlog", 1024, messages))
+	must.Succeed(r.b, err)
+	must.Succeed(r.b, harness.FillFast(r.b.Context(), r.c.URI(1), "backlog", 1024, messages))
 	r.settle()
 }
 
@@ -91,7 +85,7 @@ func (r backupBench) settle() time.Duration {
 	for node := 1; node <= r.c.Nodes; node++ {
 		cluster.Eventually(r.b, time.Hour, "the journal is short", func() bool {
 			files, err := filepath.Glob(filepath.Join(r.c.DataDir(node), "queues", "journal", "*.journal"))
-			r.must(err)
+			must.Succeed(r.b, err)
 			return len(files) > 0 && len(files) <= 6
 		})
 	}
@@ -130,10 +124,10 @@ type bystanders struct {
 func (r backupBench) beside(do func()) (felt bystanders) {
 	ch := r.channel()
 	_, err := ch.QueueDeclare("busy", true, false, false, false, nil)
-	r.must(err)
+	must.Succeed(r.b, err)
 	consumer := r.channel()
 	in, err := consumer.Consume("busy", "", true, false, false, false, nil)
-	r.must(err)
+	must.Succeed(r.b, err)
 	var before []int
 	for node := 1; node <= r.c.Nodes; node++ {
 		before = append(before, r.c.ResidentMemory(node))
@@ -175,7 +169,7 @@ func (r backupBench) beside(do func()) (felt bystanders) {
 	do()
 	stop()
 	running.Wait()
-	r.must(errors.Join(ch.Close(), consumer.Close()))
+	must.Succeed(r.b, errors.Join(ch.Close(), consumer.Close()))
 	return felt
 }
 
@@ -183,13 +177,13 @@ func (r backupBench) beside(do func()) (felt bystanders) {
 func (r backupBench) awaitCalm() {
 	syscall.Sync()
 	f, err := os.Create(filepath.Join(r.b.TempDir(), "probe"))
-	r.must(err)
+	must.Succeed(r.b, err)
 	defer f.Close()
 	calmSince := time.Now()
 	cluster.Eventually(r.b, 5*time.Minute, "the disk is calm", func() bool {
 		began := time.Now()
 		_, err := f.WriteAt([]byte{1}, 0)
-		r.must(errors.Join(err, f.Sync()))
+		must.Succeed(r.b, errors.Join(err, f.Sync()))
 		if time.Since(began) > 20*time.Millisecond {
 			calmSince = time.Now()
 		}
@@ -200,19 +194,19 @@ func (r backupBench) awaitCalm() {
 // copyAndSync copies the data files of a backup so many times, with read, write and a sync of each file, and returns how long it took.
 func (r backupBench) copyAndSync(dir string, copies int) time.Duration {
 	files, err := filepath.Glob(filepath.Join(dir, "data", "*"))
-	r.must(err)
+	must.Succeed(r.b, err)
 	to, buffer := r.b.TempDir(), make([]byte, 1<<20)
 	began := time.Now()
 	for i := range copies * len(files) {
 		in, err := os.Open(files[i/copies])
-		r.must(err)
+		must.Succeed(r.b, err)
 		out, err := os.Create(filepath.Join(to, fmt.Sprint(i)))
-		r.must(err)
+		must.Succeed(r.b, err)
 		_, err = io.CopyBuffer(struct{ io.Writer }{out}, struct{ io.Reader }{in}, buffer) // not by the file system, which might share blocks
-		r.must(errors.Join(err, out.Sync(), out.Close(), in.Close()))
+		must.Succeed(r.b, errors.Join(err, out.Sync(), out.Close(), in.Close()))
 	}
 	took := time.Since(began)
-	r.must(os.RemoveAll(to))
+	must.Succeed(r.b, os.RemoveAll(to))
 	r.awaitCalm()
 	return took
 }

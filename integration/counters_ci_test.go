@@ -12,6 +12,7 @@ import (
 
 	"warren/integration/cluster"
 	"warren/integration/harness"
+	"warren/metadata/base/must"
 )
 
 // scrapeCounters returns the series of the counters and histograms in the first node's /metrics.
@@ -31,12 +32,6 @@ func scrapeCounters(t *testing.T, c *cluster.Cluster) map[string]float64 {
 
 func TestNoCounterFallsWhenItsObjectEndsOrMoves(t *testing.T) {
 	t.Parallel()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	c := cluster.Start(t, 2)
 	c.Ctl(1, harness.MirrorAll...)
 	c.Ctl(1, "add_vhost", "tenant")
@@ -46,13 +41,13 @@ func TestNoCounterFallsWhenItsObjectEndsOrMoves(t *testing.T) {
 		conn := harness.MustDial(t, c, 1, "guest", "guest", vhost)
 		connections = append(connections, conn)
 		ch := harness.ChannelOf(t, conn)
-		must(ch.Confirm(false))
+		must.Succeed(t, ch.Confirm(false))
 		publish := func(exchange, key string) {
 			confirm, err := ch.PublishWithDeferredConfirm(exchange, key, false, false, amqp.Publishing{})
-			must(err)
+			must.Succeed(t, err)
 			confirm.Wait() // a full queue refuses the message
 		}
-		must(ch.ExchangeDeclare("unbound", "fanout", true, false, false, false, nil))
+		must.Succeed(t, ch.ExchangeDeclare("unbound", "fanout", true, false, false, false, nil))
 		publish("unbound", "")
 		for _, queue := range []string{"deleted", "moved"} {
 			harness.DeclareWith(t, ch, queue, amqp.Table{"x-dead-letter-exchange": "unbound", "x-max-length": 2, "x-overflow": "reject-publish"})
@@ -60,10 +55,10 @@ func TestNoCounterFallsWhenItsObjectEndsOrMoves(t *testing.T) {
 				publish("", queue)
 			}
 			d, _, err := ch.Get(queue, false)
-			must(err)
-			must(d.Reject(false))
+			must.Succeed(t, err)
+			must.Succeed(t, d.Reject(false))
 			_, err = ch.QueuePurge(queue, false)
-			must(err)
+			must.Succeed(t, err)
 		}
 	}
 	harness.MirrorsListed(t, c, 1, "moved", 1)
@@ -89,8 +84,8 @@ func TestNoCounterFallsWhenItsObjectEndsOrMoves(t *testing.T) {
 		do   func()
 	}{
 		{"a queue is deleted", func() { c.Ctl(1, "delete_queue", "deleted") }},
-		{"an exchange is deleted", func() { must(harness.ChannelOf(t, connections[0]).ExchangeDelete("unbound", false, false)) }},
-		{"a connection is closed", func() { must(connections[0].Close()) }},
+		{"an exchange is deleted", func() { must.Succeed(t, harness.ChannelOf(t, connections[0]).ExchangeDelete("unbound", false, false)) }},
+		{"a connection is closed", func() { must.Succeed(t, connections[0].Close()) }},
 		{"a virtual host is deleted", func() { c.Ctl(1, "delete_vhost", "tenant") }},
 		{"a master has moved", func() { c.Ctl(1, "transfer", "moved", c.Name(2)) }},
 	} {

@@ -16,6 +16,7 @@ import (
 
 	"warren/integration/cluster"
 	"warren/integration/harness"
+	"warren/metadata/base/must"
 )
 
 // BenchmarkRetries has a million messages wait in a queue with three copies. It measures what that adds to the heap of
@@ -25,7 +26,7 @@ import (
 func BenchmarkRetries(b *testing.B) {
 	const messages = 1_000_000
 	r := startRetryBench(b)
-	r.must(harness.FillFast(b.Context(), r.c.URI(1), "jobs", 16, messages))
+	must.Succeed(r.b, harness.FillFast(b.Context(), r.c.URI(1), "jobs", 16, messages))
 	ready := r.heap()
 	for attempt := range int64(2) { // a count of 1 could be no more than the mark of a delivery
 		r.delay(time.Hour)
@@ -62,8 +63,8 @@ type retryBench struct {
 func startRetryBench(b *testing.B) retryBench {
 	r := retryBench{backupBench: backupBench{b, cluster.Prepare(b, 3)}}
 	free, err := net.Listen("tcp", "127.0.0.1:0")
-	r.must(err)
-	r.must(free.Close())
+	must.Succeed(r.b, err)
+	must.Succeed(r.b, free.Close())
 	r.profile = "http://" + free.Addr().String() + "/debug/pprof/heap?gc=1&debug=1"
 	r.c.Configure(1, "warren.debug.listen = "+free.Addr().String())
 	r.c.StartNodes(1, 2, 3)
@@ -71,7 +72,7 @@ func startRetryBench(b *testing.B) retryBench {
 	r.delay(time.Hour)
 	for _, name := range []string{"jobs", "plain"} {
 		_, err := r.channel().QueueDeclare(name, true, false, false, false, nil)
-		r.must(err)
+		must.Succeed(r.b, err)
 	}
 	return r
 }
@@ -91,19 +92,19 @@ func (r retryBench) awaitDelayed(messages int) {
 // consume takes messages, which must have a count, and settles them by the hundred.
 func (r retryBench) consume(queue string, messages int, count int64, settle func(amqp.Delivery) error) {
 	ch := r.channel()
-	r.must(ch.Qos(1000, 0, false))
+	must.Succeed(r.b, ch.Qos(1000, 0, false))
 	in, err := ch.Consume(queue, "", false, false, false, false, nil)
-	r.must(err)
+	must.Succeed(r.b, err)
 	for i := 1; i <= messages; i++ {
 		d := <-in
 		if got, _ := d.Headers["x-delivery-count"].(int64); got != count {
 			r.b.Fatalf("message %d has the count %d, want %d", i, got, count)
 		}
 		if i%100 == 0 {
-			r.must(settle(d))
+			must.Succeed(r.b, settle(d))
 		}
 	}
-	r.must(ch.Close())
+	must.Succeed(r.b, ch.Close())
 }
 
 // rate is how many messages of 1 KiB pass through a queue in a second.
@@ -112,18 +113,18 @@ func (r retryBench) rate(queue string) float64 {
 	began, published := time.Now(), make(chan error, 1)
 	go func() { published <- harness.FillFast(r.b.Context(), r.c.URI(1), queue, 1024, messages) }()
 	r.consume(queue, messages, 0, func(d amqp.Delivery) error { return d.Ack(true) })
-	r.must(<-published)
+	must.Succeed(r.b, <-published)
 	return messages / time.Since(began).Seconds()
 }
 
 func (r retryBench) heap() (bytes int) {
 	for range 2 { // the first collection only empties the pools into their second generation
 		answer, err := http.Get(r.profile)
-		r.must(err)
+		must.Succeed(r.b, err)
 		text, err := io.ReadAll(answer.Body)
-		r.must(harness.FirstOf(err, answer.Body.Close()))
+		must.Succeed(r.b, harness.FirstOf(err, answer.Body.Close()))
 		bytes, err = strconv.Atoi(string(heapAlloc.FindSubmatch(text)[1]))
-		r.must(err)
+		must.Succeed(r.b, err)
 	}
 	return bytes
 }

@@ -23,6 +23,7 @@ import (
 	"warren/ctl/backup/standby"
 	"warren/integration/cluster"
 	"warren/integration/harness"
+	"warren/metadata/base/must"
 	"warren/metadata/base/retry"
 )
 
@@ -66,7 +67,7 @@ func (r standbyBench) command(beside *cluster.Cluster, args ...string) *exec.Cmd
 // follow returns when the follower has caught up.
 func (r standbyBench) follow() (stop func()) {
 	cmd := r.command(r.c, "follow --address", r.line.FarFromTools(25*time.Millisecond), "--cookie-file", r.c.CookieFile())
-	r.must(cmd.Start())
+	must.Succeed(r.b, cmd.Start())
 	r.awaitCut()
 	return func() { _, _ = cmd.Process.Kill(), cmd.Wait() }
 }
@@ -89,9 +90,9 @@ func (r standbyBench) awaitCutAfter(t time.Time) {
 func (r standbyBench) flow(queue string, pace time.Duration) (passed *atomic.Int64, stop func() time.Time) {
 	ctx, cancel := context.WithCancel(r.b.Context())
 	out, in, underWay := r.channel(), r.channel(), make(chan *amqp.DeferredConfirmation, 20)
-	r.must(in.Qos(2000, 0, false))
+	must.Succeed(r.b, in.Qos(2000, 0, false))
 	deliveries, err := in.Consume(queue, "", false, false, false, false, nil)
-	r.must(err)
+	must.Succeed(r.b, err)
 	passed = new(atomic.Int64)
 	var last time.Time
 	var clients sync.WaitGroup
@@ -145,7 +146,7 @@ func (r standbyBench) ageAndPause() {
 	if out, err := r.command(target, "promote -n", target.Name(1)).CombinedOutput(); err != nil {
 		r.b.Fatalf("%v\n%s", err, out)
 	}
-	r.must(harness.FillFast(r.b.Context(), target.URI(1), "backlog", 1024, 1))
+	must.Succeed(r.b, harness.FillFast(r.b.Context(), target.URI(1), "backlog", 1024, 1))
 	last := stop()
 	r.b.ReportMetric(time.Since(last).Seconds(), "pause-s")
 	r.b.ReportMetric(r.cut().Duration().Seconds(), "estimate-s")
@@ -155,7 +156,7 @@ func (r standbyBench) ageAndPause() {
 }
 
 func (r standbyBench) stored() (bytes int64) {
-	r.must(filepath.Walk(r.dir, func(_ string, info fs.FileInfo, err error) error {
+	must.Succeed(r.b, filepath.Walk(r.dir, func(_ string, info fs.FileInfo, err error) error {
 		if err == nil {
 			bytes += info.Size()
 		}
@@ -170,7 +171,7 @@ func (r standbyBench) bestRate(queue string) {
 	const rounds = 2
 	turns, _ := strconv.Atoi(cmp.Or(os.Getenv("TURNS"), "6"))
 	_, err := r.channel().QueueDeclare(queue, true, false, false, false, nil)
-	r.must(err)
+	must.Succeed(r.b, err)
 	passed, stop := r.flow(queue, 0)
 	defer stop()
 	type usage struct{ messages, seconds, nodeSeconds float64 }
@@ -217,9 +218,9 @@ func (r standbyBench) idleRound() {
 	for i := range 2000 {
 		name := fmt.Sprint("queue-", i)
 		_, err := ch.QueueDeclare(name, true, false, false, false, nil)
-		r.must(cmp.Or(err, ch.QueueBind(name, "", "amq.fanout", false, nil)))
+		must.Succeed(r.b, cmp.Or(err, ch.QueueBind(name, "", "amq.fanout", false, nil)))
 	}
-	r.must(ch.Publish("amq.fanout", "", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent}))
+	must.Succeed(r.b, ch.Publish("amq.fanout", "", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent}))
 	defer r.follow()()
 	r.awaitCut()
 	carried := func() int64 { return r.line.Carried(0, 1) + r.line.Carried(1, 0) }

@@ -13,6 +13,7 @@ import (
 
 	"warren/integration/cluster"
 	"warren/integration/harness"
+	"warren/metadata/base/must"
 )
 
 func startWithIssuer(t *testing.T) (*cluster.Cluster, *harness.TokenIssuer) {
@@ -75,39 +76,33 @@ func TestRenewedTokenWithFewerRightsEndsAConsumer(t *testing.T) {
 	conn, err := amqp.DialConfig(c.URI(1), amqp.Config{
 		SASL: []amqp.Authentication{&amqp.PlainAuth{Password: issuer.Token("a", time.Hour, others+"rabbitmq.read:*/*")}},
 	})
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	must(err)
+	must.Succeed(t, err)
 	defer conn.Close()
 	consume := func(queue string) (<-chan amqp.Delivery, <-chan *amqp.Error) {
 		ch := harness.ChannelOf(t, conn)
 		_, err := ch.QueueDeclare(queue, true, false, false, false, nil)
-		must(err)
+		must.Succeed(t, err)
 		deliveries, err := ch.Consume(queue, "", false, false, false, false, nil)
-		must(err)
+		must.Succeed(t, err)
 		return deliveries, ch.NotifyClose(make(chan *amqp.Error, 1))
 	}
 	publisher := harness.ChannelOf(t, conn)
 	kept, _ := consume("kept")
 	lost, ended := consume("lost")
-	must(publisher.Publish("", "lost", false, false, amqp.Publishing{}))
+	must.Succeed(t, publisher.Publish("", "lost", false, false, amqp.Publishing{}))
 	next(t, lost, "a delivery with the first token")
 
-	must(conn.UpdateSecret(issuer.Token("a", time.Hour, others+"rabbitmq.read:*/kept"), "fewer rights"))
+	must.Succeed(t, conn.UpdateSecret(issuer.Token("a", time.Hour, others+"rabbitmq.read:*/kept"), "fewer rights"))
 	if e := next(t, ended, "the end of the consumer"); e == nil || e.Code != amqp.AccessRefused {
 		t.Errorf("the consumer's channel ended with %v", e)
 	}
-	must(publisher.Publish("", "kept", false, false, amqp.Publishing{}))
+	must.Succeed(t, publisher.Publish("", "kept", false, false, amqp.Publishing{}))
 	next(t, kept, "a delivery from the queue that the new token may read")
 	cluster.Eventually(t, harness.Hang, "the held message is ready again", func() bool {
 		return strings.Contains(c.Ctl(1, "-s", "list_queues", "name", "messages_ready", "consumers"), "lost\t1\t0")
 	})
 
-	must(conn.UpdateSecret(issuer.Token("a", time.Hour, "rabbitmq.read:elsewhere/*"), "another virtual host"))
+	must.Succeed(t, conn.UpdateSecret(issuer.Token("a", time.Hour, "rabbitmq.read:elsewhere/*"), "another virtual host"))
 	if _, err := harness.ChannelOf(t, conn).QueueDeclarePassive("kept", true, false, false, false, nil); err == nil {
 		t.Error("a token without a scope for the virtual host counts a queue's messages")
 	}

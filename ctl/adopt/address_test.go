@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
+	"warren/metadata/base/must"
 )
 
 // RabbitMQ refuses the user_id of others, unless the publisher is an impersonator.
@@ -24,10 +24,10 @@ func TestMessagesOfOtherUsersGoBack(t *testing.T) {
 		}{{"alice", false, "", "alice"}, {"alice", true, "alice", nil}, {own, false, own, nil}} {
 			var d amqpclient.Delivery
 			properties, err := property.Append(nil, property.List{Present: property.UserID, UserID: tc.user})
-			bt.Check(t, err)
+			must.Succeed(t, err)
 			d.Exchange, d.RoutingKey, d.Properties, back.impersonates = "x", "k", properties, tc.impersonates
 			p, err := property.Decode(back.addresser("q").address(&d).Properties)
-			bt.Check(t, err)
+			must.Succeed(t, err)
 			if p.UserID != tc.keptID || p.Headers["x-original-user-id"] != tc.header || p.Headers["x-original-exchange"] != "x" {
 				t.Errorf("%+v: user_id %q, headers %v", tc, p.UserID, p.Headers)
 			}
@@ -49,10 +49,10 @@ func TestExpiringMessagesOfDevicesGoBackWithATimestamp(t *testing.T) {
 			to.queue.Name = tc.queue
 			var d amqpclient.Delivery
 			properties, err := property.Append(nil, tc.List)
-			bt.Check(t, err)
+			must.Succeed(t, err)
 			d.Exchange, d.RoutingKey, d.Properties = "amq.topic", "k", properties
 			p, err := property.Decode(to.address(&d).Properties)
-			bt.Check(t, err)
+			must.Succeed(t, err)
 			if p.Timestamp != tc.Timestamp != tc.getsOne || p.Expiration != tc.Expiration {
 				t.Errorf("%+v goes back as %+v", tc, p)
 			}
@@ -67,10 +67,10 @@ func TestOnlyTextGoesBackAsAFilterValue(t *testing.T) {
 		for value, kept := range map[any]bool{"é": true, int64(7): false, "\xff": false, "a\x00": false, strings.Repeat("a", 4097): false} {
 			var d amqpclient.Delivery
 			properties, err := property.Append(nil, property.List{Present: property.Headers, Headers: door.Table{"x-stream-filter-value": value}})
-			bt.Check(t, err)
+			must.Succeed(t, err)
 			d.RoutingKey, d.Properties = "s", properties
 			p, err := property.Decode(to.address(&d).Properties)
-			bt.Check(t, err)
+			must.Succeed(t, err)
 			if p.Headers["x-stream-filter-value"] == value != kept || p.Headers["x-original-stream-filter-value"] == value == kept {
 				t.Errorf("%.9v goes back as %.40v", value, p.Headers)
 			}

@@ -10,6 +10,7 @@ import (
 
 	"warren/ctl/admin"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 )
 
@@ -56,14 +57,14 @@ func TestLimitsOfTheDestinationAreForeseen(t *testing.T) {
 		{stream, user, one(`"max-length-bytes":200,"max-age":"1h"`), "max-length-bytes 200, max-age 1h"},
 	} {
 		var e inventory
-		bt.Check(t, json.Unmarshal([]byte("["+c.home+"]"), &e.queues))
+		must.Succeed(t, json.Unmarshal([]byte("["+c.home+"]"), &e.queues))
 		var back record
 		back.Here = true
 		var err error
 		e.destinationQueues, err = predictDestination(t.Context(), nil, listing(t, map[string]string{c.path: c.there}), e.queues, back)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		if err := e.accepted(nil); c.want == "" {
-			bt.Check(t, err)
+			must.Succeed(t, err)
 		} else {
 			bt.Says(t, err, ": q ("+c.want+") (--accept limits)")
 		}
@@ -101,7 +102,7 @@ func TestWhatTheDestinationDropsIsCounted(t *testing.T) {
 			there := c.listed
 			c.listed = []queue{{Name: "q"}, {Name: "roomy"}}
 			c.cut(toWarren)
-			bt.Check(t, c.carrier(toWarren).checkArrivals(t.Context(), unruled{}, unruled{}, c.listed, there))
+			must.Succeed(t, c.carrier(toWarren).checkArrivals(t.Context(), unruled{}, unruled{}, c.listed, there))
 			to.Holds("roomy", "abcde")
 			bt.Says(t, c.account("q"), want)
 			if row := c.account("roomy"); strings.TrimSpace(row.Problem) != "" || row.Moved != 5 {
@@ -116,7 +117,7 @@ func TestOperatorPolicyIsFoundThatTheListingDoesNotName(t *testing.T) {
 		"/api/queues/v?totals":     `[{"name":"q","messages":0}]`,
 		"/api/operator-policies/v": `[{"name":"p","pattern":"^q","definition":{"max-length":10}}]`,
 	}).queues(t.Context(), true)
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	if most, _ := all[0].limit("max-length"); most != 10 {
 		t.Errorf("the queue is %+v", all[0])
 	}
@@ -130,7 +131,7 @@ func TestLimitsAreCheckedForWhatAnEarlierWorkerHasMoved(t *testing.T) {
 		c.listed = []queue{{Name: "q"}}
 		c.cut(true)
 		c.ledger.stateAtTakeover = &parameter.Adoption{Phase: parameter.Cutting}
-		bt.Check(t, c.carrier(true).checkArrivals(t.Context(), unruled{}, unruled{}, c.listed, there))
+		must.Succeed(t, c.carrier(true).checkArrivals(t.Context(), unruled{}, unruled{}, c.listed, there))
 		bt.Says(t, c.account("q"), "may have dropped some, or can do so: it has max-length 2")
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"warren/ctl/admin"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 )
 
@@ -38,7 +39,7 @@ func TestAuditCountsWhatNoConsumerSees(t *testing.T) {
 		c.old.Publish("", "stale", "cd")
 		ch, holder := c.old.Channel()
 		_, _, err := ch.Get("held", false)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		c.cut(true)
 		renewed := time.Now().Add(5 * time.Second)
 		old := counting{list: func() []queue {
@@ -48,12 +49,12 @@ func TestAuditCountsWhatNoConsumerSees(t *testing.T) {
 			}
 			return all
 		}}
-		bt.Check(t, c.carrier(true).audit(t.Context(), old))
+		must.Succeed(t, c.carrier(true).audit(t.Context(), old))
 		bt.Says(t, c.account("held"), "{held 2 1 1 no consumer can get them")
 		bt.Says(t, c.account("stale"), "{stale 2 2 0  false}")
-		bt.Check(t, holder.Close())
+		must.Succeed(t, holder.Close())
 		bt.Settle()
-		bt.Check(t, c.carrier(true).audit(t.Context(), old))
+		must.Succeed(t, c.carrier(true).audit(t.Context(), old))
 		bt.Says(t, c.account("held"), "{held 2 2 0  false}")
 	})
 }
@@ -64,12 +65,12 @@ func TestAuditCountsWhatIsHeldOfAQueueThatStays(t *testing.T) {
 		c.declare("q", nil)
 		c.old.Publish("", "q", "abc")
 		ch, _ := c.old.Channel()
-		bt.Check(t, ch.Qos(1, 0, false))
+		must.Succeed(t, ch.Qos(1, 0, false))
 		_, err := ch.Consume("q", "", false, false, false, false, nil)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		c.cut(true)
 		old := counting{list: func() []queue { return []queue{{Name: "q", Messages: 3}} }}
-		bt.Check(t, c.carrier(true).audit(t.Context(), old))
+		must.Succeed(t, c.carrier(true).audit(t.Context(), old))
 		bt.Says(t, c.account("q"), "{q 3 0 3 ")
 	})
 }
@@ -85,7 +86,7 @@ func TestAuditWaitsForTheFiguresOfDeadLetters(t *testing.T) {
 			}
 			return []queue{q}
 		}}
-		bt.Check(t, c.carrier(true).audit(t.Context(), old))
+		must.Succeed(t, c.carrier(true).audit(t.Context(), old))
 		bt.Says(t, c.account("q"), "{q 2 0 2 no consumer can get them")
 	})
 }
@@ -108,7 +109,7 @@ func TestStreamsAreCounted(t *testing.T) {
 	all, err := listing(t, map[string]string{
 		"/api/queues/v?totals": `[{"name":"clicks","type":"stream","messages":0}]`, "/api/queues/v": `[{"name":"clicks","messages":734}]`,
 	}).queues(t.Context(), true)
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	if all[0].Messages != 734 {
 		t.Errorf("listed: %+v", all)
 	}
@@ -135,7 +136,7 @@ func TestChangesFollowRedirects(t *testing.T) {
 			return rabbitSide{record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL + front}}, last: new(lastWorking)}
 		}
 		for method, body := range map[string]string{http.MethodDelete: "", http.MethodPut: "{}"} {
-			bt.Check(t, behind("/front").request(t.Context(), method, "parameters/shovel/%2F/s", []byte(body), nil))
+			must.Succeed(t, behind("/front").request(t.Context(), method, "parameters/shovel/%2F/s", []byte(body), nil))
 			bt.Says(t, <-arrived, method+" /api/parameters/shovel/%2F/s guest "+body)
 			bt.Says(t, behind("/guarded").request(t.Context(), method, "parameters/shovel/%2F/s", []byte(body), nil), "it redirects with")
 		}
@@ -155,10 +156,10 @@ func TestDelayedMessagesAreLeft(t *testing.T) {
 	}
 	o.record.Management = slices.Concat(down.record.Management, o.record.Management, node(7).record.Management)
 	delayed, err := o.delays(t.Context())
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	withClusters(t, func(t *testing.T, c *clusters) {
 		old := counting{delayed: delayed, list: func() []queue { return []queue{{Name: "amq.delayed.warrens"}} }}
-		bt.Check(t, c.carrier(true).audit(t.Context(), old))
+		must.Succeed(t, c.carrier(true).audit(t.Context(), old))
 		var out admin.NodeAdoption
 		c.ledger.Answer(admin.AdoptionVersion{Account: true}, &out)
 		bt.Says(t, out.Queues, "[{amq.delayed.later 7 0 7 at least so many are delayed in exchange 'later', and follow when they are due true}]")

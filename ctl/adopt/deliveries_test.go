@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 )
 
@@ -25,7 +26,7 @@ func (c *clusters) refusedSweeper(limit int) *messageMover {
 	for b, conn := range map[*bt.Broker]**bridge.Connection{c.old: &sweeper.from, c.here: &sweeper.to} {
 		dialer := bridge.Dialer{Local: bt.Local(b), Properties: map[string]any{door.ResendsProperty: false}}
 		plain, err := dialer.Dial(c.t.Context(), parameter.URI{IsLocal: true}, "/", "")
-		bt.Check(c.t, err)
+		must.Succeed(c.t, err)
 		c.t.Cleanup(plain.Close)
 		*conn = plain
 	}
@@ -134,9 +135,9 @@ func TestLastDeliveriesMoveOneByOne(t *testing.T) {
 		c.old.Publish("", "q", "cde")
 		ch, consumer := c.old.Channel()
 		_, err := ch.Consume("q", "", false, false, false, false, nil)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		bt.Settle()
-		bt.Check(t, consumer.Close())
+		must.Succeed(t, consumer.Close())
 		mover.moved = func(int) {
 			if c.ledger.tally("q").moved == 1 {
 				c.here.Queues.Hold(c.here.ID("q"))
@@ -156,7 +157,7 @@ func TestBrokenConnectionLeavesDeliveriesInDoubt(t *testing.T) {
 	withClusters(t, func(t *testing.T, c *clusters) {
 		mover := c.refusedSweeper(lowDeliveryLimit)
 		source, err := mover.from.Channel()
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		c.old.Disconnect()
 		bt.Settle()
 		for range len(attemptPauses) + 1 {

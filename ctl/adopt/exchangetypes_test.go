@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/metadata/base/must"
 )
 
 func TestExchangesWithoutAPluginStayBehind(t *testing.T) {
@@ -14,19 +15,19 @@ func TestExchangesWithoutAPluginStayBehind(t *testing.T) {
 			{"source":"dice","destination":"q","destination_type":"queue"}]`,
 	})
 	e, err := takeInventory(t.Context(), home, snapshot{})
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	backTo := func(types string) {
 		e.back = true
 		e.types, err = listing(t, map[string]string{"/api/overview": `{"exchange_types":` + types + `}`}).exchangeTypes(t.Context())
-		bt.Check(t, err)
+		must.Succeed(t, err)
 	}
 
 	backTo(`[{"name":"fanout"},{"name":"x-random"}]`)
-	bt.Check(t, e.accepted(nil))
+	must.Succeed(t, e.accepted(nil))
 
 	backTo(`[{"name":"fanout"}]`)
 	bt.Says(t, e.accepted(nil), ": dice (--accept exchange-types)")
-	bt.Check(t, e.accepted([]string{"exchange-types"}))
+	must.Succeed(t, e.accepted([]string{"exchange-types"}))
 	moving := e.topology.withExchangeTypes(e.types)
 	if len(moving.Exchanges) != 1 || moving.Exchanges[0].Name != "plain" || len(moving.Bindings) != 1 || moving.Bindings[0].Source != "plain" {
 		t.Errorf("%+v moves, want the exchange plain and its binding", moving)

@@ -7,6 +7,7 @@ import (
 	"warren/dataplane/base/info"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
+	"warren/metadata/base/must"
 )
 
 func TestListedBindingsThatMayHaveLostTheirType(t *testing.T) {
@@ -20,11 +21,11 @@ func TestListedBindingsThatMayHaveLostTheirType(t *testing.T) {
 			"/api/queues/v":    `[{"name":"q"}]`,
 			"/api/bindings/v":  `[{"source":"h` + to + `,{"source":"f` + to + `]`,
 		}), snapshot{})
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		if risky {
 			bt.Says(t, e.accepted(nil), ": from 'h' to 'q' (--accept binding-values)")
 		} else {
-			bt.Check(t, e.accepted(nil))
+			must.Succeed(t, e.accepted(nil))
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/metadata/base/must"
 )
 
 func TestQueuesOfADeadNodeAreListedAsUncounted(t *testing.T) {
@@ -16,7 +17,7 @@ func TestQueuesOfADeadNodeAreListedAsUncounted(t *testing.T) {
 			"/api/queues/v":        `[{"name":"well"},{"name":"silent"},{"name":"temporary","auto_delete":true}]`,
 			"/api/bindings/v":      `[{"source":"","destination":"silent"},{"source":"","destination":"bound"},{"source":"x","destination":"y"}]`,
 		}).queues(t.Context(), true)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		if got := fmt.Sprint(names(all, queue.mayHold)); got != want {
 			t.Errorf("running=%t: %s may hold messages, want %s", running, got, want)
 		}
@@ -25,7 +26,7 @@ func TestQueuesOfADeadNodeAreListedAsUncounted(t *testing.T) {
 
 func TestDelayedMessagesCannotBeCountedWhileANodeIsDown(t *testing.T) {
 	o := listing(t, map[string]string{"/api/nodes": `[{"name":"a","running":true},{"name":"b","running":false}]`})
-	bt.Check(t, delays{}.countable(t.Context(), o))
+	must.Succeed(t, delays{}.countable(t.Context(), o))
 	bt.Says(t, delays{"later": 0}.countable(t.Context(), o), "start them: b")
 }
 
@@ -39,7 +40,7 @@ func TestHiddenQueueDoesNotPassForDeleted(t *testing.T) {
 	bt.Says(t, err, "forget_cluster_node: away")
 	answers["/api/bindings/v"] = `[{"source":"","destination":"away"}]`
 	_, err = listing(t, answers).topology(t.Context())
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	answers["/api/nodes"] = `[{"name":"a","running":true},{"name":"b","running":true}]`
 	_, err = listing(t, answers).topology(t.Context())
 	bt.Says(t, err, "node b of the old cluster is starting")
@@ -57,7 +58,7 @@ func TestDeletionOfAnExchangeIsNoSetting(t *testing.T) {
 func TestQueueDoesNotGoBackIntoAStream(t *testing.T) {
 	var e inventory
 	e.queues, e.destinationQueues = []queue{{Name: "q"}}, []queue{{Name: "q", Type: "stream"}}
-	bt.Check(t, e.checkStreamTypes())
+	must.Succeed(t, e.checkStreamTypes())
 	e.back = true
 	bt.Says(t, e.checkStreamTypes(), "are streams in the old cluster")
 }
@@ -73,7 +74,7 @@ func TestStreamThatAnswersIsCounted(t *testing.T) {
 	b.Declare("well", nil)
 	o.vhost, o.record.URIs, o.dialer = "/", []string{"amqp://"}, bridge.Dialer{Local: bt.Local(b)}
 	all, err := o.queues(t.Context(), true)
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	if all[0].uncounted || all[0].Messages != 2 || !all[1].uncounted || all[1].Messages != 5 {
 		t.Errorf("listed: %+v", all)
 	}

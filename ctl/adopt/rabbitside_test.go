@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 )
 
@@ -18,7 +18,7 @@ func TestNewQueueOfTheOldClusterIsNotUsedBeforeItIsWritten(t *testing.T) {
 	o := rabbitSide{record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL}}, last: new(lastWorking)}
 	var q queue
 	q.Name, q.Durable = "new", true
-	bt.Check(t, o.declare(t.Context(), topology{Queues: []queue{q}}))
+	must.Succeed(t, o.declare(t.Context(), topology{Queues: []queue{q}}))
 	if waited := time.Since(<-declared); waited < metadataFlushTime {
 		t.Errorf("the move goes on after %v", waited)
 	}

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"testing"
 
-	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/metadata/base/must"
 )
 
 func TestWhatAReleaseImpliesIsNamed(t *testing.T) {
 	var e inventory
-	bt.Check(t, json.Unmarshal([]byte(`[
+	must.Succeed(t, json.Unmarshal([]byte(`[
 		{"name":"plain","type":"quorum"},
 		{"name":"endless","type":"quorum","arguments":{"x-delivery-limit":-1,"x-single-active-consumer":true}},
 		{"name":"ruled","type":"quorum","arguments":{"x-expires":5},"effective_policy_definition":{"delivery-limit":9,"expires":6}},

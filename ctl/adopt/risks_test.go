@@ -6,6 +6,7 @@ import (
 	"warren/dataplane/base/info"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
+	"warren/metadata/base/must"
 )
 
 // RabbitMQ's shovel from an exchange has a server-named queue that goes with its connection.
@@ -14,14 +15,14 @@ func TestShovelsOfOthersAreARisk(t *testing.T) {
 	for _, name := range []string{"Shovel own", "Shovel far", "application"} {
 		e.clients = append(e.clients, client{Properties: door.Table{"connection_name": name}.Describe()})
 	}
-	bt.Check(t, e.accepted(nil))
+	must.Succeed(t, e.accepted(nil))
 	e.queues = []queue{{Name: "amq.gen-1", Exclusive: true}}
 	bt.Says(t, e.accepted(nil), ": Shovel far (--accept links)")
 }
 
 func TestHeldMessagesBeyondALimitAreARisk(t *testing.T) {
 	q := queue{Name: "orders", Durable: true, Arguments: door.Table{"x-max-length": int32(100)}.Describe(), Messages: 90, Unacknowledged: 50}
-	bt.Check(t, inventory{snapshot: snapshot{queues: []queue{q}}}.accepted(nil))
+	must.Succeed(t, inventory{snapshot: snapshot{queues: []queue{q}}}.accepted(nil))
 	q.Messages = 140
 	bt.Says(t, inventory{snapshot: snapshot{queues: []queue{q}}}.accepted(nil), "orders (50 of 140 held) (--accept limits)")
 }
@@ -32,12 +33,12 @@ func TestDelayQueueBeforeABoundedOneIsARisk(t *testing.T) {
 		{Name: "waiting", Durable: true, Arguments: delay.Describe(), Messages: 100},
 		{Name: "work", Durable: true, Arguments: door.Table{"x-max-length": int32(100)}.Describe()},
 	}}}
-	bt.Check(t, e.accepted(nil))
+	must.Succeed(t, e.accepted(nil))
 	e.queues[0].Messages = 300
 	bt.Says(t, e.accepted(nil), "work (300 fall due) (--accept limits)")
 	e.consumers = make([]consumer, 1)
 	e.consumers[0].Queue.Name, e.consumers[0].Acks = "waiting", true
-	bt.Check(t, e.accepted(nil))
+	must.Succeed(t, e.accepted(nil))
 }
 
 func TestOverdueMessagesNeedADeadLetterQueueWithRoom(t *testing.T) {
@@ -46,7 +47,7 @@ func TestOverdueMessagesNeedADeadLetterQueueWithRoom(t *testing.T) {
 		{Name: "work", Durable: true, Arguments: letters.Describe(), Messages: 50, Unacknowledged: 5, overdue: 5},
 		{Name: "dead", Durable: true, Arguments: door.Table{"x-max-length": int32(10)}.Describe(), Messages: 5},
 	}}}
-	bt.Check(t, e.accepted(nil))
+	must.Succeed(t, e.accepted(nil))
 	e.queues[1].Messages++
 	bt.Says(t, e.accepted(nil), "work (5) (--accept limits)")
 	e.queues = e.queues[:1]
@@ -68,16 +69,16 @@ func TestDeadLettersGoByTheirKeys(t *testing.T) {
 		{"x-message-ttl": int32(4000), "x-dead-letter-exchange": "dlx", "x-dead-letter-routing-key": "work"},
 		{"x-message-ttl": int32(4000), "x-dead-letter-exchange": "dlx"},
 	} {
-		bt.Check(t, sharing(held, arguments, "work").accepted(nil))
+		must.Succeed(t, sharing(held, arguments, "work").accepted(nil))
 		bt.Says(t, sharing(held, arguments, "mail").accepted(nil), "work (20) (--accept limits)")
-		bt.Check(t, sharing(queue{Messages: 300}, arguments, "mail").accepted(nil))
+		must.Succeed(t, sharing(queue{Messages: 300}, arguments, "mail").accepted(nil))
 		bt.Says(t, sharing(queue{Messages: 300}, arguments, "work").accepted(nil), "dead (300 fall due) (--accept limits)")
 	}
 }
 
 func TestOnlyATimeToLiveNearTheMoveIsARisk(t *testing.T) {
 	backlog := queue{Messages: 1500}
-	bt.Check(t, sharing(backlog, door.Table{"x-message-ttl": int32(86_400_000)}, "").accepted(nil))
+	must.Succeed(t, sharing(backlog, door.Table{"x-message-ttl": int32(86_400_000)}, "").accepted(nil))
 	bt.Says(t, sharing(backlog, door.Table{"x-message-ttl": int32(60_000)}, "").accepted(nil), "work (--accept limits)")
 	huge := sharing(queue{Messages: 50_000_000}, door.Table{"x-message-ttl": int32(86_400_000)}, "")
 	huge.Messages = 50_000_000
@@ -88,5 +89,5 @@ func TestBacklogInARetryLoopIsNoRisk(t *testing.T) {
 	e := sharing(queue{Messages: 1500}, door.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "retry"}, "")
 	back := door.Table{"x-message-ttl": int32(5000), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "work"}
 	e.queues = append(e.queues, queue{Name: "retry", Durable: true, Arguments: back.Describe(), Messages: 10})
-	bt.Check(t, e.accepted(nil))
+	must.Succeed(t, e.accepted(nil))
 }

@@ -18,6 +18,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 )
 
@@ -47,7 +48,7 @@ func (c *clusters) declare(name string, args rabbit.Table) {
 func (c *clusters) carrier(toWarren bool) *messageMover {
 	dial := func(b *bt.Broker, properties map[string]any) *bridge.Connection {
 		conn, err := bridge.Dialer{Local: bt.Local(b), Properties: properties}.Dial(c.t.Context(), parameter.URI{IsLocal: true}, "/", "")
-		bt.Check(c.t, err)
+		must.Succeed(c.t, err)
 		c.t.Cleanup(conn.Close)
 		return conn
 	}
@@ -115,9 +116,9 @@ func TestQueueOverItsLimitFits(t *testing.T) {
 			c.declare("q", rabbit.Table{"x-max-length": int64(2), "x-overflow": overflow, "x-dead-letter-exchange": "amq.fanout"})
 			ch, consumer := c.old.Channel()
 			_, err := ch.Consume("q", "", false, false, false, false, nil)
-			bt.Check(t, err)
+			must.Succeed(t, err)
 			c.old.Publish("", "q", "abcdefg")
-			bt.Check(t, consumer.Close())
+			must.Succeed(t, consumer.Close())
 			c.cut(true)
 			c.here.Holds("q", "abcdefg")
 			c.cut(false)
@@ -149,20 +150,20 @@ func TestOneQueueHoldsUpOnlyItself(t *testing.T) {
 		c.here.Publish("", "blocked", "ab")
 		forged, _ := property.Append(nil, property.List{Present: property.ReplyTo | property.MessageID, ReplyTo: "amq.rabbitmq.reply-to", MessageID: "m7"})
 		mover, err := c.carrier(true).addresser("blocked").open()
-		bt.Check(t, err)
-		bt.Check(t, mover.Publish(amqpclient.Content{RoutingKey: "blocked", Properties: forged, Body: []byte("!")}, true))
+		must.Succeed(t, err)
+		must.Succeed(t, mover.Publish(amqpclient.Content{RoutingKey: "blocked", Properties: forged, Body: []byte("!")}, true))
 		mover.Close()
 		c.here.Publish("", "blocked", "cd")
 		ch, _ := c.here.Channel()
 		_, err = ch.Consume("consumed", "", false, false, false, false, nil)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 
 		c.cut(false)
 		sweeper := c.carrier(false)
 		sweeper.sweeping = true
 		for range 30 {
 			_, err := sweeper.moveRound(t.Context(), names(c.listed, queue.isMovable), true)
-			bt.Check(t, err)
+			must.Succeed(t, err)
 			bt.Pass(time.Minute)
 		}
 		c.old.Holds("plain", "xyz")
@@ -174,7 +175,7 @@ func TestOneQueueHoldsUpOnlyItself(t *testing.T) {
 		c.here.Get("blocked")
 		c.ledger.Answer(admin.AdoptionVersion{Retry: true}, new(admin.NodeAdoption))
 		_, err = sweeper.moveRound(t.Context(), []string{"blocked"}, true)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		c.old.Holds("blocked", "abcd")
 		if row := c.account("blocked"); row.Left != 0 || row.Problem != "" {
 			t.Errorf("after the cause is gone: %+v", row)
@@ -195,7 +196,7 @@ func TestSweepWaitsForRoom(t *testing.T) {
 		for _, want := range "12abcde" {
 			for range 3 {
 				_, err := sweeper.moveRound(t.Context(), []string{"q"}, false)
-				bt.Check(t, err)
+				must.Succeed(t, err)
 			}
 			bt.Says(t, string(c.old.Get("q").Body), string(want))
 		}
@@ -245,8 +246,8 @@ func (c *clusters) shard(queues ...string) {
 		c.topology.Bindings = append(c.topology.Bindings, binding{Binding: info.Binding{Source: "hash", Destination: name, DestinationKind: "queue"}})
 		for b, weight := range map[*bt.Broker]int{c.old: 1 + 5*i, c.here: 11 - 5*i} {
 			b.Do(func(ch *rabbit.Channel) error {
-				bt.Check(c.t, ch.ExchangeDeclare("hash", "x-consistent-hash", true, false, false, false, nil))
-				bt.Check(c.t, ch.ExchangeBind("hash", "", "amq.fanout", false, nil))
+				must.Succeed(c.t, ch.ExchangeDeclare("hash", "x-consistent-hash", true, false, false, false, nil))
+				must.Succeed(c.t, ch.ExchangeBind("hash", "", "amq.fanout", false, nil))
 				return ch.QueueBind(name, fmt.Sprint(weight), "hash", false, nil)
 			})
 		}
@@ -285,7 +286,7 @@ func TestSmallAndLargeMessagesGoBackInTurns(t *testing.T) {
 				t.Errorf("%s: %d messages are unconfirmed together, want %d", row.name, n, row.unconfirmed)
 			}
 			to.Queues.Release(id)
-			bt.Check(t, <-ended)
+			must.Succeed(t, <-ended)
 			if to.Queues.Len(id) != len(row.sizes) {
 				t.Errorf("%s: %d messages have arrived, want %d", row.name, to.Queues.Len(id), len(row.sizes))
 			}
@@ -319,10 +320,10 @@ func TestEmptyServerNamedQueueDoesNotHoldUpTheWayBack(t *testing.T) {
 	withClusters(t, func(t *testing.T, c *clusters) {
 		ch, _ := c.here.Channel()
 		q, err := ch.QueueDeclare("", true, false, false, false, nil)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		c.listed = []queue{{Name: q.Name}}
 		back := c.carrier(false)
-		bt.Check(t, back.count(t.Context(), []string{q.Name}))
+		must.Succeed(t, back.count(t.Context(), []string{q.Name}))
 		c.here.Publish("", q.Name, "a")
 		bt.Says(t, back.count(t.Context(), []string{q.Name}), "NOT_FOUND")
 	})
@@ -368,12 +369,12 @@ func TestMoveDoesNotWaitForMessagesThatHaveVanished(t *testing.T) {
 				from.Publish("", "q", sent)
 				worker, ended := c.carrier(row.toWarren), make(chan error, 1)
 				source, err := worker.from.Channel()
-				bt.Check(t, err)
+				must.Succeed(t, err)
 				to.Queues.Hold(to.ID("q")) // more is published while the run waits for its last confirms
 				go func() { ended <- worker.moveBatch(t.Context(), source, "q", 5000, nil) }()
 				ch, _ := from.Channel()
 				for i := 0; len(ended) == 0 && i < 50; i++ {
-					bt.Check(t, ch.Publish("", "q", false, false, rabbit.Publishing{Body: []byte{'A' + byte(i)}}))
+					must.Succeed(t, ch.Publish("", "q", false, false, rabbit.Publishing{Body: []byte{'A' + byte(i)}}))
 					sent += string('A' + rune(i))
 					if i == 15 {
 						to.Queues.Release(to.ID("q"))
@@ -383,7 +384,7 @@ func TestMoveDoesNotWaitForMessagesThatHaveVanished(t *testing.T) {
 				if len(ended) == 0 {
 					t.Error("the move still waits after five seconds")
 				}
-				bt.Check(t, <-ended)
+				must.Succeed(t, <-ended)
 				source.Close()
 				c.cut(row.toWarren)
 				to.Holds("q", sent)

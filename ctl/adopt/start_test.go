@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/base/info"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -68,7 +69,7 @@ func TestCensusWithoutStatistics(t *testing.T) {
 		"/api/parameters":      `[{"vhost":"v","component":"shovel","name":"s","value":{}}]`,
 		"/api/queues/v?totals": `[{"name":"counted","messages":3},{"name":"silent"}]`,
 	}))
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	bt.Says(t, fmt.Sprint(got.Named, got.Passed, got.Messages, names(got.queues, queue.mayHold)), "[u (app:1 -> old:5672)] 1 3 [counted silent]")
 }
 
@@ -125,14 +126,14 @@ func TestRisks(t *testing.T) {
 	} {
 		o := listing(t, answers)
 		has, err := takeSnapshot(t.Context(), o)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		e, err := takeInventory(t.Context(), o, has)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		e.back = true
 		if risk != "" {
 			bt.Says(t, e.accepted([]string{"exchange-types"}), ": q (--accept "+risk+")")
 		}
-		bt.Check(t, e.accepted([]string{risk}))
+		must.Succeed(t, e.accepted([]string{risk}))
 	}
 }
 
@@ -146,12 +147,12 @@ func TestWayBackRefusesQueuesWithReservedNames(t *testing.T) {
 	}
 	var err error
 	e.destinationQueues, err = predictDestination(t.Context(), nil, other, e.queues, record{Adoption: parameter.Adoption{Here: true}})
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	if got := fmt.Sprint(e.checkReservedNames()); !strings.HasSuffix(got, "another name: amq.gen-new") {
 		t.Errorf("the way back: %s", got)
 	}
 	e.back = false
-	bt.Check(t, e.checkReservedNames())
+	must.Succeed(t, e.checkReservedNames())
 }
 
 func TestAnAdministratorWhomOnlyWarrenHasIsNoted(t *testing.T) {

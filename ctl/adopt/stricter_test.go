@@ -8,8 +8,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
-	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door/amqp/amqpclient"
+	"warren/metadata/base/must"
 )
 
 // briefly returns each setting as "key old warren".
@@ -19,7 +19,7 @@ func briefly(all []stricterSetting) string {
 
 func TestConsumerTimeoutIsCompared(t *testing.T) {
 	var e inventory
-	bt.Check(t, json.Unmarshal([]byte(`[{"name":"plain"}, {"name":"argument","arguments":{"x-consumer-timeout":9000}},
+	must.Succeed(t, json.Unmarshal([]byte(`[{"name":"plain"}, {"name":"argument","arguments":{"x-consumer-timeout":9000}},
 		{"name":"policy","effective_policy_definition":{"consumer-timeout":9000}}]`), &e.queues))
 	on := func(queue, timeout string) string {
 		return fmt.Sprintf(`{"queue":{"name":%q},"consumer_timeout":%s}`, queue, timeout)
@@ -40,7 +40,7 @@ func TestConsumerTimeoutIsCompared(t *testing.T) {
 		{"", time.Second, "[]", false},
 	} {
 		e.consumers = nil
-		bt.Check(t, json.Unmarshal([]byte("["+c.consumers+"]"), &e.consumers))
+		must.Succeed(t, json.Unmarshal([]byte("["+c.consumers+"]"), &e.consumers))
 		if got, seen := e.stricterConsumerTimeout(c.warren); briefly(got) != c.want || seen != c.seen {
 			t.Errorf("%+v: got %s, %t", c, briefly(got), seen)
 		}
@@ -55,7 +55,7 @@ func TestOnlyStricterSettingsAreNamed(t *testing.T) {
 	status := admin.NodeStatus{MemoryLimit: 1000, DiskFreeLimit: 500}
 	alarms := func(nodes string) []stricterSetting {
 		var old []nodeLimits
-		bt.Check(t, json.Unmarshal([]byte(nodes), &old))
+		must.Succeed(t, json.Unmarshal([]byte(nodes), &old))
 		return stricterAlarms(old, status)
 	}
 	both := []listener{{"amqp", 5672.0}, {"amqp/ssl", 5671.0}}

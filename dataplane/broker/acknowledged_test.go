@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/door/mqtt/mqtttest"
 	"warren/dataplane/door/mqtt/packet"
 	"warren/dataplane/message/amqp10wire"
+	"warren/metadata/base/must"
 )
 
 // bindTopic declares a queue for the topic t. With room above 0, the queue refuses messages beyond that many.
@@ -25,7 +26,7 @@ func (c *client) bindTopic(queue string, room int) *client {
 	if room > 0 {
 		args = rabbit.Table{"x-max-length": room, "x-overflow": "reject-publish"}
 	}
-	check(c.t, c.declare(queue, args).QueueBind(queue, "t", "amq.topic", false, nil))
+	must.Succeed(c.t, c.declare(queue, args).QueueBind(queue, "t", "amq.topic", false, nil))
 	return c
 }
 
@@ -33,15 +34,15 @@ func TestMQTT311RepeatsAMessageOnlyAtTheQueueThatRefusedIt(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].client().bindTopic("narrow", 1).bindTopic("wide", 0)
 		d := n[0].device(hello{id: "d", version: packet.V311}).put(note("t", "a", 1))
-		check(t, d.Send(note("t", "b", 1)))
-		check(t, d.Send(note("t", "c", 1)))
+		must.Succeed(t, d.Send(note("t", "b", 1)))
+		must.Succeed(t, d.Send(note("t", "c", 1)))
 		time.Sleep(2 * time.Second)
 		if len(d.Answers) > 0 {
 			t.Fatal("a refused message was acknowledged")
 		}
 		for _, want := range []string{"a", "b"} {
 			m := c.take("narrow")
-			if check(t, m.Ack(false)); string(m.Body) != want {
+			if must.Succeed(t, m.Ack(false)); string(m.Body) != want {
 				t.Fatalf("got %q, want %q", m.Body, want)
 			}
 			if p := next(t, d.Answers); p == nil || p.Type != packet.PubAck {
@@ -57,7 +58,7 @@ func TestMQTT311IsDisconnectedWhenAQueueKeepsRefusing(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].client().bindTopic("narrow", 1)
 		d := n[0].device(hello{id: "d", version: packet.V311}).put(note("t", "a", 1))
-		check(t, d.Send(note("t", "b", 1)))
+		must.Succeed(t, d.Send(note("t", "b", 1)))
 		time.Sleep(15 * time.Second)
 		ctx, cancel := timeoutContext()
 		defer cancel()
@@ -72,12 +73,12 @@ func TestMQTTLatePubAckMeansTheSameMessage(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		first := n[0].device(lasting("s")).on("t", 1)
 		n[0].device(hello{id: "p"}).put(note("t", "a", 1), note("t", "b", 1), note("t", "c", 1))
-		check(t, first.Acknowledge(t.Context(), first.peek("a")))
+		must.Succeed(t, first.Acknowledge(t.Context(), first.peek("a")))
 		late := first.peek("b")
 		first.leave()
 		second := n[0].device(lasting("s"))
 		time.Sleep(time.Second)
-		check(t, second.Acknowledge(t.Context(), late))
+		must.Succeed(t, second.Acknowledge(t.Context(), late))
 		second.leave()
 		n[0].device(lasting("s")).gets("c")
 	})
@@ -114,7 +115,7 @@ func TestSTOMPAutomaticAckLeavesUnwrittenMessagesInTheQueue(t *testing.T) {
 			c.publish("q", want...)
 			for range 20 {
 				s := m.stomp()
-				check(t, s.Tell("SUBSCRIBE", nil, "id", "1", "destination", "/amq/queue/q"))
+				must.Succeed(t, s.Tell("SUBSCRIBE", nil, "id", "1", "destination", "/amq/queue/q"))
 				s.must("DISCONNECT", "")
 				for f := range s.Messages {
 					got = append(got, string(f.Body))
@@ -145,10 +146,10 @@ func TestSTOMPAutomaticAckRepeatsNothingForASlowReader(t *testing.T) {
 			_, _ = io.WriteString(here, "DISCONNECT\nreceipt:r\n\n\x00") // a failure shows in what is read
 		}()
 		_, err := io.ReadFull(here, make([]byte, 1000))
-		check(t, err)
+		must.Succeed(t, err)
 		time.Sleep(4 * time.Second)
 		rest, err := io.ReadAll(here)
-		check(t, err)
+		must.Succeed(t, err)
 		c.empties("q", want[1+bytes.Count(rest, []byte("MESSAGE\n")):]...)
 	})
 }
@@ -158,7 +159,7 @@ func TestSTOMPSendToADeletedQueue(t *testing.T) {
 		s, c := m.stomp(), m.client()
 		remove := func() {
 			_, err := c.QueueDelete("q", false, false, false)
-			check(t, err)
+			must.Succeed(t, err)
 		}
 		s.put("/queue/q", "a")
 		remove()
@@ -167,7 +168,7 @@ func TestSTOMPSendToADeletedQueue(t *testing.T) {
 		remove()
 		fails(t, s.ask("SEND", "c", "destination", "/amq/queue/q"), "does not exist")
 		s.must("BEGIN", "", "transaction", "t")
-		check(t, s.Tell("SEND", []byte("d"), "destination", "/queue/q", "transaction", "t"))
+		must.Succeed(t, s.Tell("SEND", []byte("d"), "destination", "/queue/q", "transaction", "t"))
 		s.must("COMMIT", "", "transaction", "t")
 		c.empties("q", "d")
 	})

@@ -10,6 +10,8 @@ import (
 
 	azure "github.com/Azure/go-amqp"
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 func TestAMQP10CreditHoldsThroughAFailover(t *testing.T) {
@@ -22,7 +24,7 @@ func TestAMQP10CreditHoldsThroughAFailover(t *testing.T) {
 				options.Filters = []azure.LinkFilter{fromTheStart}
 			}
 			s, r := c.to("/queues/ha"), c.from("/queues/ha", options)
-			check(t, r.IssueCredit(3))
+			must.Succeed(t, r.IssueCredit(3))
 			c.put(s, "1", "2")
 			c.gets(r, "1", "2")
 			n[0].cutOff()
@@ -32,15 +34,15 @@ func TestAMQP10CreditHoldsThroughAFailover(t *testing.T) {
 			if q, err := n[2].client().QueueDeclarePassive("ha", true, false, false, false, nil); kind != "stream" && q.Messages != 2 {
 				t.Errorf("%s: %d messages are left for other consumers, %v", kind, q.Messages, err)
 			}
-			check(t, r.IssueCredit(10))
+			must.Succeed(t, r.IssueCredit(10))
 			c.gets(r, "4", "5")
-			check(t, r.DrainCredit(c.ctx(), nil))
+			must.Succeed(t, r.DrainCredit(c.ctx(), nil))
 			c.put(s, "6")
 			time.Sleep(time.Second)
 			if r.Prefetched() != nil {
 				t.Errorf("%s: a message comes after a drain", kind)
 			}
-			check(t, r.IssueCredit(1))
+			must.Succeed(t, r.IssueCredit(1))
 			c.gets(r, "6")
 		})
 	}

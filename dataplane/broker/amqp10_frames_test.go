@@ -14,6 +14,7 @@ import (
 
 	"warren/dataplane/broker/brokertest/slowclients"
 	"warren/dataplane/message/amqp10wire"
+	"warren/metadata/base/must"
 )
 
 // frameClient speaks AMQP 1.0 frame by frame, for what libraries do not do.
@@ -29,7 +30,7 @@ const anonymousGuests = "anonymous_login_user = guest\n"
 // frames begins a session with an incoming window, and frames of the least size.
 func (m *member) frames(window uint32) *frameClient {
 	nc, err := m.dialAMQP()
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	c := &frameClient{Conn: nc, t: m.t}
 	c.raw(amqp10wire.HeaderAMQP)
 	c.say(&amqp10wire.Open{MaxFrameSize: amqp10wire.MinFrameSize}, &amqp10wire.Begin{IncomingWindow: window})
@@ -40,7 +41,7 @@ func (m *member) frames(window uint32) *frameClient {
 
 func (c *frameClient) raw(b string) {
 	_, err := io.WriteString(c, b)
-	check(c.t, err)
+	must.Succeed(c.t, err)
 }
 
 func (c *frameClient) say(ps ...amqp10wire.Performative) {
@@ -56,9 +57,9 @@ func (c *frameClient) transfer(t amqp10wire.Transfer, payload []byte) {
 func (c *frameClient) take(n int) []byte {
 	c.t.Helper()
 	b := make([]byte, n)
-	check(c.t, c.SetReadDeadline(time.Now().Add(time.Minute)))
+	must.Succeed(c.t, c.SetReadDeadline(time.Now().Add(time.Minute)))
 	_, err := io.ReadFull(c, b)
-	check(c.t, err)
+	must.Succeed(c.t, err)
 	return b
 }
 
@@ -67,9 +68,9 @@ func hear[P amqp10wire.Performative](c *frameClient) P {
 	c.t.Helper()
 	for {
 		head, err := amqp10wire.ParseFrameHead(c.take(amqp10wire.FrameHeadSize), amqp10wire.MinFrameSize)
-		check(c.t, err)
+		must.Succeed(c.t, err)
 		p, payload, err := amqp10wire.ParseFrame(c.take(head.Size))
-		check(c.t, err)
+		must.Succeed(c.t, err)
 		if len(payload) > 0 {
 			c.transfers, c.payload = c.transfers+1, append(c.payload, payload...)
 		}
@@ -207,7 +208,7 @@ func TestAMQP10StalledReceiverGivesBackInOrder(t *testing.T) {
 		other := n[0].linkClient()
 		r := other.from("/queues/q", azure.ReceiverOptions{Credit: 400})
 		other.gets(r, bodies[200:]...)
-		check(t, c.Close())
+		must.Succeed(t, c.Close())
 		other.gets(r, bodies[:200]...)
 	})
 }
@@ -286,7 +287,7 @@ func TestAMQP10DrainWaitsForMemory(t *testing.T) {
 			time.Sleep(time.Second)
 			if purged {
 				_, err := publisher.QueuePurge("q", false)
-				check(t, err)
+				must.Succeed(t, err)
 			}
 			pool.Release(pool.Limit())
 			hear[*amqp10wire.Flow](c)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	azure "github.com/Azure/go-amqp"
+
+	"warren/metadata/base/must"
 )
 
 // linkClient is a connection of AMQP 1.0 with one session.
@@ -47,7 +49,7 @@ func speakAMQP10(m *member, l login) (speaker, error) {
 func (m *member) linkClient() *linkClient {
 	m.t.Helper()
 	c, err := m.tryLinks(&azure.ConnOptions{SASLType: azure.SASLTypePlain("guest", "guest")})
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	return c
 }
 
@@ -108,14 +110,14 @@ func (c *linkClient) ended() error {
 func (c *linkClient) to(address string) *azure.Sender {
 	c.t.Helper()
 	s, err := c.NewSender(c.ctx(), address, nil)
-	check(c.t, err)
+	must.Succeed(c.t, err)
 	return s
 }
 
 func (c *linkClient) from(address string, options azure.ReceiverOptions) *azure.Receiver {
 	c.t.Helper()
 	r, err := c.NewReceiver(c.ctx(), address, &options)
-	check(c.t, err)
+	must.Succeed(c.t, err)
 	return r
 }
 
@@ -126,7 +128,7 @@ func durable(body string) *azure.Message {
 func (c *linkClient) put(s *azure.Sender, bodies ...string) {
 	c.t.Helper()
 	for _, body := range bodies {
-		check(c.t, s.Send(c.ctx(), durable(body), nil))
+		must.Succeed(c.t, s.Send(c.ctx(), durable(body), nil))
 	}
 }
 

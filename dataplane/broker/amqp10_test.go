@@ -12,6 +12,7 @@ import (
 
 	"warren/dataplane/door/mqtt/packet"
 	"warren/dataplane/message/amqp10wire"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -30,27 +31,27 @@ func TestAMQP10OutcomesOfAQuorumQueue(t *testing.T) {
 		r := c.from("/queues/q", manualCredit)
 		again := func(want string) *azure.Message {
 			t.Helper()
-			check(t, r.IssueCredit(1))
+			must.Succeed(t, r.IssueCredit(1))
 			m := c.gets(r, "a")
 			if got := fmt.Sprint(m.Header.FirstAcquirer, m.Header.DeliveryCount, m.Annotations["x-opt-try"]); got != want {
 				t.Errorf("got %s, want %s", got, want)
 			}
 			return m
 		}
-		check(t, r.ReleaseMessage(c.ctx(), again("true 0 <nil>")))
-		check(t, r.ModifyMessage(c.ctx(), again("false 0 <nil>"),
+		must.Succeed(t, r.ReleaseMessage(c.ctx(), again("true 0 <nil>")))
+		must.Succeed(t, r.ModifyMessage(c.ctx(), again("false 0 <nil>"),
 			&azure.ModifyMessageOptions{DeliveryFailed: true, Annotations: azure.Annotations{"x-opt-try": 7}}))
 		again("false 1 7")
-		check(t, r.Close(c.ctx()))
+		must.Succeed(t, r.Close(c.ctx()))
 		r = c.from("/queues/q", manualCredit)
-		check(t, r.ModifyMessage(c.ctx(), again("false 1 7"),
+		must.Succeed(t, r.ModifyMessage(c.ctx(), again("false 1 7"),
 			&azure.ModifyMessageOptions{UndeliverableHere: true, Annotations: azure.Annotations{"x-opt-why": "bad", "x-opt-n": uint64(1)}}))
 		dead := c.from("/queues/dead", azure.ReceiverOptions{})
 		if m := c.gets(dead, "a"); m.Annotations["x-opt-why"] != "bad" || m.Annotations["x-opt-n"] != uint64(1) ||
 			!strings.Contains(fmt.Sprint(m.Annotations["x-opt-deaths"]), "reason:rejected") {
 			t.Errorf("the dead letter has %v", m.Annotations)
 		}
-		check(t, dead.Close(c.ctx()))
+		must.Succeed(t, dead.Close(c.ctx()))
 		if h := fmt.Sprint(n[0].client().take("dead").Headers); strings.Contains(h, "amqp") || !strings.Contains(h, "x-opt-why:bad") {
 			t.Errorf("a consumer of AMQP 0-9-1 sees %s", h)
 		}
@@ -63,7 +64,7 @@ func TestAMQP10Replies(t *testing.T) {
 		n[0].do(&state.AddVhost{Name: "other"},
 			&state.SetPermission{Permission: state.Permission{User: "guest", Vhost: "other", Write: ".*"}})
 		stranger, err := n[0].logIn("guest", "other")
-		check(t, err)
+		must.Succeed(t, err)
 		direct := azure.ReceiverOptions{
 			DynamicAddress: true, SourceCapabilities: []string{"rabbitmq:volatile-queue"},
 			RequestedSenderSettleMode: azure.SenderSettleModeSettled.Ptr(),
@@ -74,7 +75,7 @@ func TestAMQP10Replies(t *testing.T) {
 			stranger.publish(strings.TrimPrefix(r.Address(), "/queues/"), "from another virtual host")
 			server.put(server.to(r.Address()), r.Address())
 			asker.gets(r, r.Address())
-			check(t, r.Close(asker.ctx()))
+			must.Succeed(t, r.Close(asker.ctx()))
 			_, err := server.NewSender(server.ctx(), r.Address(), nil)
 			fails(t, err, "amqp:not-found")
 		}
@@ -104,12 +105,12 @@ func TestAMQP10ManagementLink(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].linkClient()
 		requests, err := c.NewSender(c.ctx(), "/management", &azure.SenderOptions{Name: "pair"})
-		check(t, err)
+		must.Succeed(t, err)
 		answers := c.from("/management", azure.ReceiverOptions{Name: "pair", Credit: 100})
 		ask := func(status, method, path string, body any) any {
 			t.Helper()
 			p := &azure.MessageProperties{MessageID: path, Subject: &method, To: &path}
-			check(t, requests.Send(c.ctx(), &azure.Message{Properties: p, Value: body}, nil))
+			must.Succeed(t, requests.Send(c.ctx(), &azure.Message{Properties: p, Value: body}, nil))
 			m := c.gets(answers, "")
 			if *m.Properties.Subject != status || m.Properties.CorrelationID != path {
 				t.Fatalf("%s %s: %s, %v", method, path, *m.Properties.Subject, m.Value)
@@ -128,11 +129,11 @@ func TestAMQP10ManagementLink(t *testing.T) {
 		c.put(s, "routed")
 		ask("204", "DELETE", ask("200", "GET", "/bindings?src=x&dstq=a%2Fb&key=k%3B", nil).([]any)[0].(object)["location"].(string), nil)
 		receipt, err := s.SendWithReceipt(c.ctx(), durable("unroutable"), nil)
-		check(t, err)
+		must.Succeed(t, err)
 		if state, err := receipt.Wait(c.ctx()); fmt.Sprint(state) != "StateReleased{}" {
 			t.Errorf("the outcome is %v, %v", state, err)
 		}
-		check(t, c.read("/queues/a%2Fb"))
+		must.Succeed(t, c.read("/queues/a%2Fb"))
 		c.gets(c.receiver, "routed")
 		if q := ask("200", "GET", "/queues/a%2Fb", nil).(object); q["consumer_count"] != uint32(1) || !slices.Contains(q["replicas"].([]string), "rabbit@a") {
 			t.Errorf("the queue is %v", q)
@@ -151,7 +152,7 @@ func TestAMQP10AndMQTTAnswerEachOther(t *testing.T) {
 		d.put(question)
 		answer := durable("y")
 		answer.Properties = c.gets(questions, "x").Properties
-		check(t, c.to(*answer.Properties.ReplyTo).Send(c.ctx(), answer, nil))
+		must.Succeed(t, c.to(*answer.Properties.ReplyTo).Send(c.ctx(), answer, nil))
 		if got := d.gets("y")[0].Properties; !slices.Equal(got, question.Properties) {
 			t.Errorf("the answer has %+v", got)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/broker/bridge/shovel"
 	"warren/dataplane/broker/clients"
+	"warren/metadata/base/must"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )
@@ -53,10 +54,10 @@ func TestBufferIsGuardedByTopicPermissions(t *testing.T) {
 			User: "app", Vhost: "/", Exchange: "amq.topic", Read: "^public",
 		}})
 		guest := n[0].client().declare(buffer, nil)
-		check(t, guest.QueueBind(buffer, "public.#", "amq.topic", false, nil))
+		must.Succeed(t, guest.QueueBind(buffer, "public.#", "amq.topic", false, nil))
 		_, _, err := n[0].app().Get(buffer, true)
-		check(t, err)
-		check(t, guest.QueueBind(buffer, "#", "amq.topic", false, nil))
+		must.Succeed(t, err)
+		must.Succeed(t, guest.QueueBind(buffer, "#", "amq.topic", false, nil))
 		_, _, err = n[0].app().Get(buffer, true)
 		fails(t, err, "read access to topic '#'")
 	})

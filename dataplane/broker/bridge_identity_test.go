@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"warren/dataplane/broker/bridge"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -16,12 +17,12 @@ func TestAnotherAddressAndNameLeadToTheSameQueue(t *testing.T) {
 				n[0].client().declare("q", nil).publish("q", "1")
 				n[0].do(&state.SetPermission{Permission: state.Permission{User: "guest", Vhost: "/", Configure: configure, Read: "^q$"}})
 				a, err := parameter.ParseURI("amqp://guest:guest@a")
-				check(t, err)
+				must.Succeed(t, err)
 				b, err := parameter.ParseURI("amqp://guest:guest@b")
-				check(t, err)
+				must.Succeed(t, err)
 				d := bridge.Dialer{Network: n[0].Node.machine.Dial}
 				c, err := d.Dial(t.Context(), a, "/", "test")
-				check(t, err)
+				must.Succeed(t, err)
 				defer c.Close()
 				n[0].rename("other")
 				if same, err := d.LeadsTo(t.Context(), []parameter.URI{b}, "/", c, "q"); !same || err != nil {

@@ -9,6 +9,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -27,7 +28,7 @@ func TestShovelFromAnExchangeSurvivesItsNode(t *testing.T) {
 		})
 		for _, body := range []string{"1", "2", "3"} {
 			confirm, err := c.PublishWithDeferredConfirm("amq.fanout", "", false, false, rabbit.Publishing{Body: []byte(body), DeliveryMode: 2})
-			check(t, err)
+			must.Succeed(t, err)
 			next(t, confirm.Done())
 		}
 		time.Sleep(10 * time.Second)

@@ -15,6 +15,7 @@ import (
 
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -44,7 +45,7 @@ func withComputers(t *testing.T, count int, conf string, test func(t *testing.T,
 		var all []*member
 		for _, host := range hosts {
 			c, _, err := config.Parse("test", []byte(conf))
-			check(t, err)
+			must.Succeed(t, err)
 			m := &member{t: t, computer: &computer{name: host, net: w}}
 			m.format()
 			m.config = Config{
@@ -72,13 +73,6 @@ func inCluster(t *testing.T, count int, conf string, test func(t *testing.T, n [
 		n[0].policy("^ha", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
 		test(t, n)
 	})
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func fails(t *testing.T, err error, want string) {
@@ -111,7 +105,7 @@ func next[T any](t *testing.T, from <-chan T) (v T) {
 func (m *member) launch() {
 	m.t.Helper()
 	n, err := Start(m.config)
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	ended := make(chan error, 1)
 	m.Node, m.ended = n, ended
 	go func() { ended <- n.Run(context.Background()); close(ended) }()
@@ -152,14 +146,14 @@ func (m *member) do(commands ...state.Command) {
 	m.t.Helper()
 	for _, cmd := range commands {
 		_, err := m.Propose(m.t.Context(), cmd)
-		check(m.t, err)
+		must.Succeed(m.t, err)
 	}
 }
 
 func (m *member) policy(pattern, definition string) {
 	m.t.Helper()
 	d, err := policy.Parse(definition, false)
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	m.do(&state.SetPolicy{Policy: state.Policy{Vhost: "/", Name: pattern, Pattern: pattern, ApplyTo: policy.ApplyToQueues, Definition: d}})
 }
 
@@ -212,21 +206,21 @@ func (m *member) logIn(user, vhost string) (*client, error) {
 func (m *member) client() *client {
 	m.t.Helper()
 	c, err := m.logIn("guest", "/")
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	return c
 }
 
 func (c *client) declare(queue string, args rabbit.Table) *client {
 	c.t.Helper()
 	_, err := c.QueueDeclare(queue, true, false, false, false, args)
-	check(c.t, err)
+	must.Succeed(c.t, err)
 	return c
 }
 
 func (c *client) send(queue, body string) *rabbit.DeferredConfirmation {
 	c.t.Helper()
 	confirm, err := c.PublishWithDeferredConfirm("", queue, false, false, rabbit.Publishing{Body: []byte(body), DeliveryMode: rabbit.Persistent})
-	check(c.t, err)
+	must.Succeed(c.t, err)
 	return confirm
 }
 
@@ -245,7 +239,7 @@ func (c *client) publish(queue string, bodies ...string) {
 func (c *client) consume(queue string) <-chan rabbit.Delivery {
 	c.t.Helper()
 	deliveries, err := c.Consume(queue, queue, false, false, false, false, nil)
-	check(c.t, err)
+	must.Succeed(c.t, err)
 	return deliveries
 }
 
@@ -255,7 +249,7 @@ func (c *client) take(queue string) (d rabbit.Delivery) {
 	until(c.t, queue+" has a message", func() (ok bool) {
 		var err error
 		d, ok, err = c.Get(queue, false)
-		check(c.t, err)
+		must.Succeed(c.t, err)
 		return ok
 	})
 	return d
@@ -266,7 +260,7 @@ func (c *client) empties(queue string, want ...string) {
 	c.t.Helper()
 	for _, body := range want {
 		d := c.take(queue)
-		check(c.t, d.Ack(false))
+		must.Succeed(c.t, d.Ack(false))
 		if string(d.Body) != body {
 			c.t.Fatalf("%s gave %q instead of %q", queue, d.Body, body)
 		}

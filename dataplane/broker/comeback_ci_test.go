@@ -10,6 +10,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/bridge"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -30,7 +31,7 @@ func TestRecoveredMessageMeetsTheRulesOfItsQueue(t *testing.T) {
 				storeOnDisk(n, n[0].client().declare("dead", quorumArgs(nil)).declare("ha", tc.args), "ha", 3)
 				loseUntilLastReturns(n, 1)
 				c := n[0].client()
-				check(t, c.take("ha").Ack(false))
+				must.Succeed(t, c.take("ha").Ack(false))
 				c.publish("ha", traceable(3), traceable(4))
 				time.Sleep(2 * time.Minute)
 				startAll(n[2])
@@ -126,7 +127,7 @@ func TestShovelOfAQueuesLengthWaitsForTheCopyThatHasALostMessage(t *testing.T) {
 func TestRecoveredDelayedMessageIsDelivered(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declareDelayed().declare("q", quorumArgs(nil))
-		check(t, c.QueueBind("q", "k", "later", false, nil))
+		must.Succeed(t, c.QueueBind("q", "k", "later", false, nil))
 		n[0].policy("^amq", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
 		n[0].awaitMirrors(waitingQueue, 2)
 		c.delay("k", traceable(0), traceable(1), traceable(2))
@@ -149,6 +150,6 @@ func TestQueueThatAwaitsALostMessageIsNotEmpty(t *testing.T) {
 		startAll(n[2])
 		n[0].client().empties("ha", traceable(1))
 		_, err = n[0].client().QueueDelete("ha", false, true, false)
-		check(t, err)
+		must.Succeed(t, err)
 	})
 }

@@ -3,6 +3,8 @@ package broker
 import (
 	"testing"
 	"time"
+
+	"warren/metadata/base/must"
 )
 
 func TestShovelSkipsNothingAfterARenameAndAnotherAddress(t *testing.T) {
@@ -49,16 +51,16 @@ func TestQueueWhoseLettersWaitIsNotEmpty(t *testing.T) {
 		c := n[0].client().declare("q", map[string]any{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "alone"})
 		c.publish("q", "waits")
 		stopAll(n[2])
-		check(t, c.take("q").Reject(false))
+		must.Succeed(t, c.take("q").Reject(false))
 		_, err := c.QueueDelete("q", false, true, false)
 		fails(t, err, "not empty")
 		startAll(n[2])
 		c = n[0].client()
 		c.empties("alone", "waits")
 		c.publish("q", "is on its way")
-		check(t, c.take("q").Reject(false))
+		must.Succeed(t, c.take("q").Reject(false))
 		_, err = c.QueueDelete("q", false, true, false)
-		check(t, err)
+		must.Succeed(t, err)
 		c.empties("alone", "is on its way")
 	})
 }

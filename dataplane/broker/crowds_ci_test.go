@@ -10,6 +10,7 @@ import (
 
 	"warren/dataplane/base/memory"
 	"warren/dataplane/broker/brokertest/slowclients"
+	"warren/metadata/base/must"
 )
 
 func TestCrowdsThatDoNotRead(t *testing.T) {
@@ -23,13 +24,13 @@ func TestCrowdsThatDoNotRead(t *testing.T) {
 					large.SetLimit(beyondBuffers / 2)
 					crowd := crowdAt(at, n[0], 2, beyondBuffers)
 					defer crowd.Leave()
-					check(t, crowd.Gather(testContext(t), []slowclients.Kind{kind}))
+					must.Succeed(t, crowd.Gather(testContext(t), []slowclients.Kind{kind}))
 					time.Sleep(3 * time.Second)
 					if large.Full() || at.Alarms.Pager.Spooled() == 0 {
 						t.Errorf("the pool stands at %+v, and %d bytes are spooled", large.Usage(), at.Alarms.Pager.Spooled())
 					}
 					if reads { // the others leave without their messages
-						check(t, crowd.Read(testContext(t), false))
+						must.Succeed(t, crowd.Read(testContext(t), false))
 					}
 					crowd.Leave()
 					for _, m := range n {
@@ -52,10 +53,10 @@ func TestCrowdWaitsWhereTheDiskIsFull(t *testing.T) {
 			crowd := crowdAt(at, n[0], 6, beyondBuffers)
 			defer crowd.Leave()
 			quick := n[0].client().declare("small", nil)
-			check(t, crowd.Gather(testContext(t), slowclients.Kinds[:1]))
+			must.Succeed(t, crowd.Gather(testContext(t), slowclients.Kinds[:1]))
 			time.Sleep(3 * time.Second)
 			q, err := quick.QueueDeclarePassive("classic", true, false, false, false, nil)
-			check(t, err)
+			must.Succeed(t, err)
 			u := pools.Large.Usage()
 			if q.Messages < 4 || u.Used > 2*beyondBuffers+4096 || len(u.Waiters) != 1 {
 				t.Errorf("%d messages are ready, and the pool stands at %+v", q.Messages, u)
@@ -78,9 +79,9 @@ func TestCrowdWaitsWhereTheDiskIsFull(t *testing.T) {
 			pools.Small.Release(pools.Small.Limit())
 			next(t, deliveries)
 
-			check(t, crowd.Read(testContext(t), true))
+			must.Succeed(t, crowd.Read(testContext(t), true))
 			at.holdsNothing()
-			check(t, at.Alarms.Plan().SpoolFault)
+			must.Succeed(t, at.Alarms.Plan().SpoolFault)
 		})
 	}
 }
@@ -90,11 +91,11 @@ func TestCrowdOutlivesItsQueue(t *testing.T) {
 	for name, event := range map[string]func(*testing.T, []*member, *slowclients.Crowd){
 		"deleted": func(t *testing.T, n []*member, _ *slowclients.Crowd) {
 			_, err := n[1].client().QueueDelete("ha.classic", false, false, false)
-			check(t, err)
+			must.Succeed(t, err)
 		},
 		"master stopped": func(t *testing.T, n []*member, c *slowclients.Crowd) {
 			stopAll(n[0])
-			check(t, c.Read(testContext(t), true))
+			must.Succeed(t, c.Read(testContext(t), true))
 		},
 		"master cut off": func(t *testing.T, n []*member, _ *slowclients.Crowd) {
 			defer n[0].cutOff()()
@@ -114,7 +115,7 @@ func TestCrowdOutlivesItsQueue(t *testing.T) {
 					crowd := crowdAt(n[at], n[0], 5, beyondBuffers)
 					defer crowd.Leave()
 					crowd.Name = "ha."
-					check(t, crowd.Gather(testContext(t), slowclients.Kinds[:1]))
+					must.Succeed(t, crowd.Gather(testContext(t), slowclients.Kinds[:1]))
 					time.Sleep(time.Second)
 					if n[at].Alarms.Pools.Large.Usage().Waiting != 1 {
 						t.Errorf("the pool stands at %+v", n[at].Alarms.Pools.Large.Usage())

@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/broker/host/alarms"
 	"warren/dataplane/door"
 	"warren/dataplane/door/mqtt/packet"
+	"warren/metadata/base/must"
 )
 
 // beyondBuffers is more than the network of these tests holds for a client that does not read.
@@ -78,16 +79,16 @@ func TestQueuesDoNotEmptyThemselvesIntoTheSpool(t *testing.T) {
 			home.publish("q", fmt.Sprintf("%0*d", size, i))
 		}
 		nc, err := n[0].Dial(t.Context(), "tcp", "a:5672")
-		check(t, err)
+		must.Succeed(t, err)
 		stalling := &stallingConn{Conn: socket{nc}, resumed: make(chan struct{})}
 		conn, err := rabbit.Open(stalling, rabbit.Config{
 			Vhost: "/", SASL: []rabbit.Authentication{&rabbit.PlainAuth{Username: "guest", Password: "guest"}},
 		})
-		check(t, err)
+		must.Succeed(t, err)
 		ch, err := conn.Channel()
-		check(t, err)
+		must.Succeed(t, err)
 		deliveries, err := ch.Consume("q", "", true, false, false, false, nil)
-		check(t, err)
+		must.Succeed(t, err)
 		time.Sleep(10 * time.Second)
 		if spooled := n[0].Alarms.Pager.Spooled(); spooled == 0 || spooled > n[0].consumerWindow().Bytes+2*size {
 			t.Errorf("%d bytes are spooled", spooled)
@@ -151,10 +152,10 @@ func TestNodeNearItsLimitRefusesNewcomers(t *testing.T) {
 		const reason = "near its limit of memory"
 		old := n[0].client().declare("q", nil).declare("other", nil)
 		old.publish("q", "first", "second")
-		check(t, old.Qos(1, 0, false))
+		must.Succeed(t, old.Qos(1, 0, false))
 		deliveries := old.consume("q")
 		spare, err := old.conn.Channel()
-		check(t, err)
+		must.Succeed(t, err)
 
 		n[0].memory.Store(1200 << 20) // above the watermark, where consumers are needed
 		until(t, "the alarm is raised", func() bool { return n[0].Alarms.Local() == alarms.Memory })
@@ -172,7 +173,7 @@ func TestNodeNearItsLimitRefusesNewcomers(t *testing.T) {
 		fails(t, err, reason)
 		_, err = spare.Consume("other", "", false, false, false, false, nil)
 		fails(t, err, reason)
-		check(t, next(t, deliveries).Ack(false))
+		must.Succeed(t, next(t, deliveries).Ack(false))
 		next(t, deliveries)
 		if short := n[0].Clients.Server().Shortage(); short != door.ShortOfMemory {
 			t.Errorf("health checks are told of the shortage %d", short)

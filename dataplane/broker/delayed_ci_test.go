@@ -6,17 +6,19 @@ import (
 	"testing"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 func TestLargeHistoryIsReplayed(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].client()
-		check(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
+		must.Succeed(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
 		for range 11 {
-			check(t, c.Publish("h", "", false, false, rabbit.Publishing{Body: make([]byte, 3<<20)}))
+			must.Succeed(t, c.Publish("h", "", false, false, rabbit.Publishing{Body: make([]byte, 3<<20)}))
 		}
 		for _, name := range []string{"first", "second"} {
-			check(t, c.declare(name, nil).QueueBind(name, "", "h", false, nil))
+			must.Succeed(t, c.declare(name, nil).QueueBind(name, "", "h", false, nil))
 			if got, err := c.QueuePurge(name, false); got != 11 {
 				t.Errorf("%s has %d of 11 messages: %v", name, got, err)
 			}
@@ -34,7 +36,7 @@ func TestDelayedMessagesAreStoredEverywhere(t *testing.T) {
 		stopAll(n...)
 		startAll(n...)
 		c = n[1].client().declare("q", nil) // they are routed when they are due
-		check(t, c.QueueBind("q", "k", "later", false, nil))
+		must.Succeed(t, c.QueueBind("q", "k", "later", false, nil))
 		c.empties("q", "1", "2")
 
 		n[0].policy("^amq", `{"ha-mode":"exactly","ha-params":2}`)

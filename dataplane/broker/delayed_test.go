@@ -5,13 +5,15 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 const waitingQueue = "amq.delayed.later"
 
 func (c *client) declareDelayed() *client {
 	c.t.Helper()
-	check(c.t, c.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, rabbit.Table{"x-delayed-type": "direct"}))
+	must.Succeed(c.t, c.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, rabbit.Table{"x-delayed-type": "direct"}))
 	return c
 }
 
@@ -22,7 +24,7 @@ func (c *client) delay(key string, bodies ...string) {
 		confirm, err := c.PublishWithDeferredConfirm("later", key, true, false, rabbit.Publishing{
 			Body: []byte(body), DeliveryMode: rabbit.Transient, Headers: rabbit.Table{"x-delay": 20_000},
 		})
-		check(c.t, err)
+		must.Succeed(c.t, err)
 		acked(c.t, confirm)
 	}
 }
@@ -31,10 +33,10 @@ func TestEndsOfDelayedMessages(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("q", nil)
 		returned := c.NotifyReturn(make(chan rabbit.Return, 9))
-		setUp := func() { check(t, c.declareDelayed().QueueBind("q", "k", "later", false, nil)) }
+		setUp := func() { must.Succeed(t, c.declareDelayed().QueueBind("q", "k", "later", false, nil)) }
 		setUp()
 		c.delay("k", "deleted")
-		check(t, c.ExchangeDelete("later", false, false))
+		must.Succeed(t, c.ExchangeDelete("later", false, false))
 		setUp()
 		c.delay("k", "purged")
 		if count, err := c.QueuePurge(waitingQueue, false); count != 1 || err != nil {
@@ -60,14 +62,14 @@ func TestEndsOfDelayedMessages(t *testing.T) {
 func TestHistoryKeepsTwentyMessagesUntilTheyExpire(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("early", nil).declare("late", nil)
-		check(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
+		must.Succeed(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
 		for _, body := range numbered(25) {
-			check(t, c.Publish("h", "", false, false, rabbit.Publishing{Body: []byte(body), Expiration: "5000"}))
+			must.Succeed(t, c.Publish("h", "", false, false, rabbit.Publishing{Body: []byte(body), Expiration: "5000"}))
 		}
-		check(t, c.QueueBind("early", "", "h", false, nil))
+		must.Succeed(t, c.QueueBind("early", "", "h", false, nil))
 		c.empties("early", numbered(25)[5:]...)
 		time.Sleep(6 * time.Second)
-		check(t, c.QueueBind("late", "", "h", false, nil))
+		must.Succeed(t, c.QueueBind("late", "", "h", false, nil))
 		c.empties("late")
 	})
 }
@@ -85,18 +87,18 @@ func TestBindFailsWhileItsQueueCannotTakeTheHistory(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		n[0].policy("^strict", `{"ha-mode":"all","ha-sync-mode":"automatic","ha-min-in-sync":3}`)
 		c := n[0].client().declare("strict", nil).declare("full", rabbit.Table{"x-max-length": 1, "x-overflow": "reject-publish"})
-		check(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
+		must.Succeed(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
 		for _, body := range numbered(3) {
-			check(t, c.Publish("h", "", false, false, rabbit.Publishing{Body: []byte(body)}))
+			must.Succeed(t, c.Publish("h", "", false, false, rabbit.Publishing{Body: []byte(body)}))
 		}
 		n[0].awaitMirrors("strict", 2)
 		stopAll(n[2])
-		check(t, c.QueueBind("full", "", "h", false, nil))
+		must.Succeed(t, c.QueueBind("full", "", "h", false, nil))
 		fails(t, c.QueueBind("strict", "", "h", false, nil), "bind again: queue 'strict' has too few synchronised copies")
 		startAll(n[2])
 		n[0].awaitMirrors("strict", 2)
 		c = n[0].client()
-		check(t, c.QueueBind("strict", "", "h", false, nil))
+		must.Succeed(t, c.QueueBind("strict", "", "h", false, nil))
 		c.empties("strict", numbered(3)...)
 	})
 }
@@ -107,19 +109,19 @@ func TestHistoryIsNoTargetForAKeptLetter(t *testing.T) {
 			c := n[0].client().declare("late", nil).declare("full", roomForOne).declare("q", quorumArgs(rabbit.Table{
 				"x-message-ttl": 1, "x-overflow": "reject-publish", "x-dead-letter-strategy": "at-least-once", "x-dead-letter-exchange": "x",
 			}))
-			check(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
-			check(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
-			check(t, c.ExchangeBind("h", "", "x", false, nil))
+			must.Succeed(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
+			must.Succeed(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
+			must.Succeed(t, c.ExchangeBind("h", "", "x", false, nil))
 			c.publish("full", "in the way")
 			if hadFullTarget {
-				check(t, c.QueueBind("full", "", "x", false, nil))
+				must.Succeed(t, c.QueueBind("full", "", "x", false, nil))
 			}
 			c.publish("q", "letter")
 			time.Sleep(10 * time.Second)
 			_, err := c.QueueDelete("full", false, false, false)
-			check(t, err)
+			must.Succeed(t, err)
 			time.Sleep(time.Minute)
-			check(t, c.QueueBind("late", "", "x", false, nil))
+			must.Succeed(t, c.QueueBind("late", "", "x", false, nil))
 			c.empties("late", "letter")
 		})
 	}

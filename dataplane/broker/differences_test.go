@@ -8,6 +8,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -50,8 +51,8 @@ func TestHeadersMatchByValue(t *testing.T) {
 			"timestamp": {time.Unix(7, 0), time.Unix(7, 0), []string{"m"}},
 			"empty":     {rabbit.Table{}, []any{}, nil},
 		} {
-			check(t, c.declare(name, nil).QueueBind(name, "", "amq.headers", false, rabbit.Table{name: tc.bound}))
-			check(t, c.Publish("amq.headers", "", false, false, rabbit.Publishing{Body: []byte("m"), Headers: rabbit.Table{name: tc.published}}))
+			must.Succeed(t, c.declare(name, nil).QueueBind(name, "", "amq.headers", false, rabbit.Table{name: tc.bound}))
+			must.Succeed(t, c.Publish("amq.headers", "", false, false, rabbit.Publishing{Body: []byte("m"), Headers: rabbit.Table{name: tc.published}}))
 			c.empties(name, tc.want...)
 		}
 	})
@@ -63,7 +64,7 @@ func TestQueuesThatStayClassic(t *testing.T) {
 		n[0].do(&state.PutVhost{Name: "/", DefaultQueueType: "quorum"})
 		for _, name := range []string{"exclusive", "auto-delete"} {
 			_, err := c.QueueDeclare(name, true, name == "auto-delete", name == "exclusive", false, nil)
-			check(t, err)
+			must.Succeed(t, err)
 			if n[0].queue(name).Type != state.Classic {
 				t.Errorf("an %s queue is of type %s", name, n[0].queue(name).Type)
 			}
@@ -77,16 +78,16 @@ func TestQuorumQueuesHaveTheFeaturesOfClassicOnes(t *testing.T) {
 			"x-max-length": 2, "x-overflow": "reject-publish-dlx", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead",
 		}))
 		c.publish("ranked", "usual")
-		check(t, c.Publish("", "ranked", false, false, rabbit.Publishing{Body: []byte("urgent"), Priority: 3}))
+		must.Succeed(t, c.Publish("", "ranked", false, false, rabbit.Publishing{Body: []byte("urgent"), Priority: 3}))
 		c.empties("ranked", "urgent", "usual")
 
 		c.publish("q", "1", "2")
 		c.refused("q", "3")
 		c.empties("dead", "3")
 
-		check(t, c.Qos(1, 0, true))
+		must.Succeed(t, c.Qos(1, 0, true))
 		deliveries, err := c.Consume("q", "only", false, true, false, false, nil)
-		check(t, err)
+		must.Succeed(t, err)
 		next(t, deliveries)
 		readsNothing(t, deliveries)
 		_, err = n[0].client().Consume("q", "second", false, false, false, false, nil)
@@ -99,11 +100,11 @@ func TestConditionsOfADeletionHoldForAllTypes(t *testing.T) {
 		for name, args := range map[string]rabbit.Table{"quorum": quorumArgs(nil), "stream": streamArgs(nil)} {
 			c := n[0].client().declare(name, args)
 			_, err := c.QueueDelete(name, true, true, false)
-			check(t, err)
+			must.Succeed(t, err)
 			c.declare(name, args).publish(name, "m")
 			_, err = n[0].client().QueueDelete(name, false, true, false)
 			fails(t, err, "not empty")
-			check(t, c.Qos(1, 0, false))
+			must.Succeed(t, c.Qos(1, 0, false))
 			c.consume(name)
 			_, err = n[0].client().QueueDelete(name, true, false, false)
 			fails(t, err, "in use")
@@ -120,7 +121,7 @@ func TestStreamConsumerThatFellBehindGoesOnAtTheOldest(t *testing.T) {
 		held := next(t, deliveries)
 		c.publish("s", slices.Repeat([]string{body}, 9)...)
 		time.Sleep(5 * time.Second)
-		check(t, held.Ack(false))
+		must.Succeed(t, held.Ack(false))
 		reads(t, deliveries, "7:"+body, "8:"+body, "9:"+body)
 	})
 }

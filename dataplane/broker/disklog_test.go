@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/store"
+	"warren/metadata/base/must"
 )
 
 // Operators search for the lines that docs/reference/rules/failures.md quotes.
@@ -58,13 +59,13 @@ func TestUnreadableCopyIsLoggedAndCopiedAgain(t *testing.T) {
 		n[0].awaitMirrors("ha", 2)
 		stopAll(n[2])
 		s, err := store.Open(store.Options{Dir: "/data/queues", FS: n[2].Files(), Budget: 64 << 20, Log: slog.New(slog.DiscardHandler)})
-		check(t, err)
+		must.Succeed(t, err)
 		q, _, err := s.Open(backingqueue.ID(n[0].queue("ha").ID), backingqueue.Options{Durable: true})
-		check(t, err)
+		must.Succeed(t, err)
 		_, err = q.SetMeta([]byte("not the state of a copy"))
-		check(t, err)
-		check(t, q.Close())
-		check(t, s.Close())
+		must.Succeed(t, err)
+		must.Succeed(t, q.Close())
+		must.Succeed(t, s.Close())
 
 		log := n[2].recordLog()
 		startAll(n[2])

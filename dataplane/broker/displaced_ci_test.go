@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/metadata/base/must"
 )
 
 // A node does not go on in a directory other than the one it opened, and has everything when that one is back.
@@ -26,12 +27,12 @@ func TestDisplacedDataDirectory(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			withComputers(t, c.nodes, "", func(t *testing.T, all []*member) {
 				n := all[0]
-				check(t, n.disk.MkdirAll("/data/raft"))
+				must.Succeed(t, n.disk.MkdirAll("/data/raft"))
 				startAll(all...)
 				n.client().declare("q", nil).publish("q", "1", "2")
-				check(t, n.disk.Rename(c.path, "/away"))
+				must.Succeed(t, n.disk.Rename(c.path, "/away"))
 				if c.replaced {
-					check(t, n.disk.MkdirAll(c.path))
+					must.Succeed(t, n.disk.MkdirAll(c.path))
 				}
 				until(t, "the node pauses", func() bool { return !n.Ready() })
 				<-time.After(time.Minute) // of virtual time, in which the node tries its disk again and again
@@ -43,7 +44,7 @@ func TestDisplacedDataDirectory(t *testing.T) {
 				if names, err := n.disk.ReadDir(c.path); len(names) > 0 || errors.Is(err, fs.ErrNotExist) == c.replaced {
 					t.Fatalf("in the place of the directory: %v, %v", names, err)
 				}
-				check(t, n.disk.Rename("/away", c.path))
+				must.Succeed(t, n.disk.Rename("/away", c.path))
 				until(t, "the node is back", n.Ready)
 				n.client().empties("q", "1", "2")
 			})

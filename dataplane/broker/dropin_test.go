@@ -7,6 +7,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 )
 
 func TestDefaultPrefetch(t *testing.T) {
@@ -52,9 +53,9 @@ func TestIdleArgumentsInASecondDeclaration(t *testing.T) {
 		c.declare("target", rabbit.Table{"x-quorum-target-group-size": 3})
 		c.declare("text", rabbit.Table{"x-queue-type": "quorum", "x-delivery-limit": "3"})
 		c.publish("stream", "m")
-		check(t, c.Qos(1, 0, false))
+		must.Succeed(t, c.Qos(1, 0, false))
 		from, err := c.Consume("stream", "", false, false, false, false, rabbit.Table{"x-stream-offset": []byte("first")})
-		check(t, err)
+		must.Succeed(t, err)
 		if d := next(t, from); string(d.Body) != "m" {
 			t.Errorf("an offset in bytes gave %q", d.Body)
 		}

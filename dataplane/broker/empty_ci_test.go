@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/metadata/base/must"
 	"warren/metadata/raftstore"
 )
 
@@ -35,7 +36,7 @@ func TestEmptyNodeWaitsForAClusterWithoutMajority(t *testing.T) {
 func TestUnusedClusterIsAbandoned(t *testing.T) {
 	joinedByHand(t, 3, func(t *testing.T, _ []*member, c *member) {
 		aloneFirst(c, func() {})
-		check(t, next(t, c.ended))
+		must.Succeed(t, next(t, c.ended))
 		if c.NextAction() != NextNode || c.data.Identity().Cluster != "" {
 			t.Fatalf("next is %v, with %+v", c.NextAction(), c.data.Identity())
 		}
@@ -72,7 +73,7 @@ func TestUsedClusterIsKeptAndServesNobody(t *testing.T) {
 		}
 		heal()
 
-		check(t, n[0].Maintenance.Forget(t.Context(), c.config.Node))
+		must.Succeed(t, n[0].Maintenance.Forget(t.Context(), c.config.Node))
 		until(t, "c serves", c.Ready)
 		c.client().empties("early", "confirmed")
 	})

@@ -9,6 +9,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/base/files/vfs/memfs"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -71,17 +72,17 @@ func TestWhatSurvivesARestart(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("q", nil)
 		_, err := c.QueueDeclare("transient", false, false, false, false, nil)
-		check(t, err)
-		check(t, c.QueueBind("q", "", "amq.fanout", false, nil))
+		must.Succeed(t, err)
+		must.Succeed(t, c.QueueBind("q", "", "amq.fanout", false, nil))
 		c.publish("q", "acknowledged", "held")
-		check(t, c.Publish("", "q", false, false, rabbit.Publishing{Body: []byte("transient")}))
+		must.Succeed(t, c.Publish("", "q", false, false, rabbit.Publishing{Body: []byte("transient")}))
 		c.publish("q", "untouched")
-		check(t, c.take("q").Ack(false))
+		must.Succeed(t, c.take("q").Ack(false))
 		c.take("q")
 		stopAll(n...)
 		startAll(n...)
 		c = n[0].client()
-		check(t, c.Publish("amq.fanout", "", false, false, rabbit.Publishing{Body: []byte("routed")}))
+		must.Succeed(t, c.Publish("amq.fanout", "", false, false, rabbit.Publishing{Body: []byte("routed")}))
 		for _, want := range []string{"held", "untouched", "routed"} {
 			if d := c.take("q"); string(d.Body) != want || d.Redelivered != (want == "held") {
 				t.Errorf("%q, redelivered %v; want %q", d.Body, d.Redelivered, want)
@@ -138,11 +139,11 @@ func TestStopWithAFailedDisk(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		n[0].Stop()
-		check(t, next(t, n[0].ended))
+		must.Succeed(t, next(t, n[0].ended))
 		n[0].disk.Fault(nil)
 		brief, err := Start(n[0].config) // it ends before it is up, and does not count
-		check(t, err)
-		check(t, brief.closeAll())
+		must.Succeed(t, err)
+		must.Succeed(t, brief.closeAll())
 		startAll(n...)
 		if d := n[0].client().take("q"); string(d.Body) != "1" || !d.Redelivered {
 			t.Errorf("%q, redelivered %v", d.Body, d.Redelivered)
@@ -155,7 +156,7 @@ func TestDrainedNode(t *testing.T) {
 	inCluster(t, 3, "warren.keep_maintenance = true", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("ha", nil).declare("single", nil)
 		n[0].awaitMirrors("ha", 2)
-		check(t, n[0].Maintenance.Drain(t.Context()))
+		must.Succeed(t, n[0].Maintenance.Drain(t.Context()))
 		fails(t, next(t, c.closed), maintenanceText)
 		if n[1].queue("ha").Master == "rabbit@a" {
 			t.Error("the master has stayed")
@@ -167,7 +168,7 @@ func TestDrainedNode(t *testing.T) {
 		if _, err := n[0].logIn("guest", "/"); err == nil || !n[0].Maintenance.Active() {
 			t.Error("a restart ends the maintenance")
 		}
-		check(t, n[0].Maintenance.Revive(t.Context()))
+		must.Succeed(t, n[0].Maintenance.Revive(t.Context()))
 		n[0].client().empties("single", "1")
 	})
 }

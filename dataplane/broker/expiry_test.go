@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/door/mqtt"
 	"warren/dataplane/door/mqtt/packet"
+	"warren/metadata/base/must"
 )
 
 const day = 24 * time.Hour
@@ -17,7 +18,7 @@ const day = 24 * time.Hour
 // sessionLifetime is the x-expires of a session's queue for QoS 1, or 0 if it never expires.
 func (m *member) sessionLifetime(client string) time.Duration {
 	args, err := declare.Arguments(m.queue(mqtt.SessionQueue(client, 1)).Arguments)
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	millis, _ := args["x-expires"].(int64)
 	return time.Duration(millis) * time.Millisecond
 }
@@ -62,7 +63,7 @@ func TestExpiryOfAQueueWithMessagesIsLoggedAndCounted(t *testing.T) {
 	onLoggedNode(t, allPorts, func(t *testing.T, n *member, log *recordedLog) {
 		c := n.client().declare("empty", rabbit.Table{"x-expires": 2000}).declare("full", rabbit.Table{"x-expires": 2000})
 		for range 3 {
-			check(t, c.Publish("", "full", false, false, rabbit.Publishing{}))
+			must.Succeed(t, c.Publish("", "full", false, false, rabbit.Publishing{}))
 		}
 		n.device(hello{id: "d", resume: true, expiry: 2}).on("a", 1).leave()
 		n.device(hello{}).put(note("a", "one", 1), note("a", "two", 1))

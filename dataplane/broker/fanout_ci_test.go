@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 // The mirror is cut off, so no queue answers until it is declared down.
@@ -21,7 +23,7 @@ func TestLargeMessageGoesToFewQueuesAtATime(t *testing.T) {
 				c := n[0].client().declare("dying", rabbit.Table{"x-message-ttl": 0, "x-dead-letter-exchange": "amq.fanout"})
 				for i := range queues {
 					q := fmt.Sprint("wide", i)
-					check(t, c.declare(q, nil).QueueBind(q, "", "amq.fanout", false, nil))
+					must.Succeed(t, c.declare(q, nil).QueueBind(q, "", "amq.fanout", false, nil))
 					n[0].awaitMirrors(q, 1)
 					// A new queue's mirror counts as synchronised before it has answered its master. Until that answer the master holds
 					// publishes, and the queue's figures do not count them. A confirm proves that the answer has come.
@@ -35,7 +37,7 @@ func TestLargeMessageGoesToFewQueuesAtATime(t *testing.T) {
 					return count
 				}
 				defer n[1].cutOff()()
-				check(t, c.Publish(to.exchange, to.key, false, false, rabbit.Publishing{Body: []byte(body)}))
+				must.Succeed(t, c.Publish(to.exchange, to.key, false, false, rabbit.Publishing{Body: []byte(body)}))
 				until(t, "some queues have the message", func() bool { return reached() >= atOnce })
 				if got := reached(); got != atOnce {
 					t.Fatalf("%d queues hold it at once", got)

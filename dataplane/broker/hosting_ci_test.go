@@ -8,6 +8,8 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 // A poison message's count goes on through a restart of every node in turn and through a failure, until the limit ends it.
@@ -24,7 +26,7 @@ func TestDeliveryCountOutlivesMasters(t *testing.T) {
 				if got, _ := d.Headers["x-delivery-count"].(int64); got != count {
 					t.Fatalf("x-delivery-count is %v, want %d", got, count)
 				}
-				check(t, d.Reject(true))
+				must.Succeed(t, d.Reject(true))
 				count++
 			}
 			time.Sleep(time.Second)

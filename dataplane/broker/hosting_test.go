@@ -8,6 +8,8 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 // One node's lack of memory blocks publishers on all, also on one that comes later, and ends with that node.
@@ -43,7 +45,7 @@ func TestDeadLetterCrossesNodes(t *testing.T) {
 		n[0].awaitMirrors("ha", 2)
 		c.publish("ha", "1")
 		stopAll(n[2])
-		check(t, c.take("ha").Reject(false))
+		must.Succeed(t, c.take("ha").Reject(false))
 		time.Sleep(5 * time.Second)
 		startAll(n[2])
 		c.empties("dead", "1")
@@ -60,19 +62,19 @@ func TestReplyCrossesNodes(t *testing.T) {
 		const direct = "amq.rabbitmq.reply-to"
 		server, asker := n[0].client().declare("rpc", nil), n[1].client()
 		replies, err := asker.Consume(direct, "", true, false, false, false, nil)
-		check(t, err)
-		check(t, asker.Publish("", "rpc", false, false, rabbit.Publishing{ReplyTo: direct}))
+		must.Succeed(t, err)
+		must.Succeed(t, asker.Publish("", "rpc", false, false, rabbit.Publishing{ReplyTo: direct}))
 		address := server.take("rpc").ReplyTo
 		look := func() error {
 			_, err := n[0].client().QueueDeclarePassive(address, false, false, false, false, nil)
 			return err
 		}
-		check(t, look())
+		must.Succeed(t, look())
 		server.publish(address, "answer")
 		if d := next(t, replies); string(d.Body) != "answer" {
 			t.Errorf("got %q", d.Body)
 		}
-		check(t, asker.Close())
+		must.Succeed(t, asker.Close())
 		fails(t, look(), "NOT_FOUND")
 		stopAll(n[1])
 		fails(t, look(), "NOT_FOUND")
@@ -86,7 +88,7 @@ func TestUnusedQueuesEnd(t *testing.T) {
 		c := n[0].client().declare("expires", rabbit.Table{"x-expires": 2000})
 		for _, name := range []string{"auto", "never used"} {
 			_, err := c.QueueDeclare(name, true, true, false, false, nil)
-			check(t, err)
+			must.Succeed(t, err)
 		}
 		n[1].client().consume("expires")
 		n[1].client().consume("auto")
@@ -150,7 +152,7 @@ func TestSynchroniseRightAfterThePolicy(t *testing.T) {
 		for _, m := range n {
 			n[0].client().declare(m.name, nil).publish(m.name, "1")
 			m.policy(m.name, `{"ha-mode":"all"}`)
-			check(t, m.Masters.Synchronise(t.Context(), m.queue(m.name)))
+			must.Succeed(t, m.Masters.Synchronise(t.Context(), m.queue(m.name)))
 			if _, synchronised := m.queue(m.name).Mirrors(); len(synchronised) != 2 {
 				t.Errorf("through %s: only %v are synchronised", m.name, synchronised)
 			}
@@ -184,11 +186,11 @@ func TestLocalRandomFollowsTheMasters(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("ha", nil)
 		n[0].awaitMirrors("ha", 2)
-		check(t, c.ExchangeDeclare("near", "x-local-random", true, false, false, false, nil))
-		check(t, c.QueueBind("ha", "", "near", false, nil))
+		must.Succeed(t, c.ExchangeDeclare("near", "x-local-random", true, false, false, false, nil))
+		must.Succeed(t, c.QueueBind("ha", "", "near", false, nil))
 		for len(n) > 1 {
 			for _, m := range n {
-				check(t, m.client().Publish("near", "", false, false, rabbit.Publishing{Body: []byte(m.config.Node)}))
+				must.Succeed(t, m.client().Publish("near", "", false, false, rabbit.Publishing{Body: []byte(m.config.Node)}))
 			}
 			time.Sleep(time.Second)
 			n[1].client().empties("ha", n[1].queue("ha").Master)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 // A node that has missed more than the log holds is given a snapshot, and routes by it.
@@ -18,13 +20,13 @@ func TestReturnBySnapshot(t *testing.T) {
 		heal := n[2].cutOff()
 		n[0].awaitMirrors("ha", 1)
 		for i := range 40 {
-			check(t, c.QueueBind("ha", fmt.Sprint(i), "amq.direct", false, nil))
+			must.Succeed(t, c.QueueBind("ha", fmt.Sprint(i), "amq.direct", false, nil))
 		}
 		time.Sleep(15 * time.Second)
 		heal()
 		n[0].awaitMirrors("ha", 2)
 		until(t, "it is back", n[2].Ready)
-		check(t, n[2].client().Publish("amq.direct", "0", false, false, rabbit.Publishing{Body: []byte("routed")}))
+		must.Succeed(t, n[2].client().Publish("amq.direct", "0", false, false, rabbit.Publishing{Body: []byte("routed")}))
 		c.empties("ha", "routed")
 	})
 }

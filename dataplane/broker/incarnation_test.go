@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/broker/queues/messageadmin/quarantine"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -18,7 +19,7 @@ func TestMinority(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("ha", nil)
 		_, err := c.QueueDeclare("exclusive", false, false, true, false, nil)
-		check(t, err)
+		must.Succeed(t, err)
 		n[0].awaitMirrors("ha", 2)
 		c.publish("ha", "held")
 		c.take("ha")
@@ -52,7 +53,7 @@ func TestLinksAreReset(t *testing.T) {
 			confirm := c.send("ha", body)
 			n[0].links.Reset("rabbit@b")
 			d := next(t, deliveries)
-			check(t, d.Ack(false))
+			must.Succeed(t, d.Ack(false))
 			if string(d.Body) != body || !confirm.Wait() {
 				t.Fatalf("got %q for %q", d.Body, body)
 			}
@@ -72,7 +73,7 @@ func TestQueueIsDeletedInANodesAbsence(t *testing.T) {
 		c.publish("ha", "1", "2")
 		stopAll(n[2])
 		_, err := c.QueueDelete("ha", false, false, false)
-		check(t, err)
+		must.Succeed(t, err)
 		c.declare("ha", nil)
 		startAll(n[2])
 		c.empties("ha")
@@ -81,7 +82,7 @@ func TestQueueIsDeletedInANodesAbsence(t *testing.T) {
 			t.Fatalf("set aside: %+v, %v", sets, err)
 		}
 		_, err = n[2].Salvage.Publish(t.Context(), quarantine.Request{Set: sets[0].Name, VHost: "/", Queue: "ha"})
-		check(t, err)
+		must.Succeed(t, err)
 		c.empties("ha", "1", "2")
 	})
 }
@@ -93,9 +94,9 @@ func TestQueueIsDeletedBeforeItsCopyIsOpened(t *testing.T) {
 			n[0].client().declare("q", nil)
 			id, disk := backingqueue.ID(n[0].queue("q").ID), n[1].storage.Store()
 			stale, _, err := disk.Open(id, backingqueue.Options{Durable: true})
-			check(t, err)
+			must.Succeed(t, err)
 			_, err = stale.Append(backingqueue.Entry{Seq: 1, Message: message.Message{Persistent: true, Body: []byte("1")}})
-			check(t, errors.Join(err, stale.Close()))
+			must.Succeed(t, errors.Join(err, stale.Close()))
 
 			n[0].do(&state.DeleteQueue{Vhost: "/", Name: "q", Permanent: forGood})
 			until(t, "the copy has left the store", func() bool { return !disk.Has(id) })
@@ -133,9 +134,9 @@ func TestAccessIsTakenAway(t *testing.T) {
 		n[0].do(&state.AddVhost{Name: "v"}, &state.PutUser{Create: true, User: state.User{Name: "u", PasswordHash: state.HashPassword([4]byte{}, "u")}},
 			allow("u", ".*"), allow("guest", ".*"))
 		user, err := n[1].logIn("u", "v")
-		check(t, err)
+		must.Succeed(t, err)
 		guest, err := n[1].logIn("guest", "v")
-		check(t, err)
+		must.Succeed(t, err)
 		bystander := n[1].client()
 		user.declare("q", nil).empties("q")
 
@@ -161,7 +162,7 @@ func TestForgottenNode(t *testing.T) {
 		if only := n[0].Maintenance.OnlyCopies("rabbit@c"); len(only) != 1 || only[0].Name != "single" {
 			t.Errorf("queues that would be lost: %v", only)
 		}
-		check(t, n[0].Maintenance.Forget(t.Context(), "rabbit@c"))
+		must.Succeed(t, n[0].Maintenance.Forget(t.Context(), "rabbit@c"))
 		if members, err := n[0].Members(); len(members) != 2 || n[0].queue("single") != nil {
 			t.Errorf("members %v, %v; its queue: %v", members, err, n[0].queue("single"))
 		}

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 func TestDeduplicationIsReportedToHaveNoEffect(t *testing.T) {
@@ -12,7 +14,7 @@ func TestDeduplicationIsReportedToHaveNoEffect(t *testing.T) {
 		c := n.client().declare("harmless", rabbit.Table{"x-message-deduplication": false, "x-owner": "shop"})
 		for range 2 {
 			c.declare("jobs", asks).declare("", asks)
-			check(t, c.ExchangeDeclare("jobs", "fanout", true, false, false, false, asks))
+			must.Succeed(t, c.ExchangeDeclare("jobs", "fanout", true, false, false, false, asks))
 		}
 		queues, exchanges := log.count("queue argument has no effect"), log.count("exchange argument has no effect")
 		if queues != 2 || exchanges != 1 {

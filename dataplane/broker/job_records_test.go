@@ -8,6 +8,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/bridge/federation"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -36,10 +37,10 @@ func TestNextNodeEmptiesTheOldQueueOfAShovel(t *testing.T) {
 // leaveOldQueueOfALink gives a link another source while the queue "to" refuses two of three messages.
 func leaveOldQueueOfALink(t *testing.T, n []*member) {
 	c := n[0].client().declare("to", roomForOne)
-	check(t, c.ExchangeDeclare("down", "fanout", true, false, false, false, nil))
-	check(t, c.QueueBind("to", "", "down", false, nil))
+	must.Succeed(t, c.ExchangeDeclare("down", "fanout", true, false, false, false, nil))
+	must.Succeed(t, c.QueueBind("to", "", "down", false, nil))
 	d, err := policy.Parse(`{"federation-upstream":"up"}`, false)
-	check(t, err)
+	must.Succeed(t, err)
 	n[0].do(&state.SetPolicy{Policy: state.Policy{Vhost: "/", Name: "f", Pattern: "^down$", ApplyTo: policy.ApplyToAll, Definition: d}})
 	follow := func(exchange string) {
 		n[0].do(&state.SetParameter{
@@ -55,7 +56,7 @@ func leaveOldQueueOfALink(t *testing.T, n []*member) {
 	}
 	follow("amq.fanout")
 	c.broadcast("1", "2", "3")
-	check(t, c.ExchangeDeclare("other", "fanout", true, false, false, false, nil))
+	must.Succeed(t, c.ExchangeDeclare("other", "fanout", true, false, false, false, nil))
 	follow("other")
 }
 
@@ -100,7 +101,7 @@ func TestLinkWaitsForAnOldQueueThatIsDown(t *testing.T) {
 func TestStaticShovelKeepsItsOffset(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		s, err := parameter.ParseShovel(`{"src-uri":"amqp://","src-queue":"log","dest-uri":"amqp://","dest-queue":"to"}`)
-		check(t, err)
+		must.Succeed(t, err)
 		restartWith := func(shovels ...parameter.StaticShovel) *client {
 			stopAll(n...)
 			n[0].config.Shovels = shovels

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/bridge/federation"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -33,7 +34,7 @@ func TestShovelRemovesItself(t *testing.T) {
 		until(t, "it is gone", func() bool { return record() == nil && !n[0].shovels() })
 		c.empties("ha.to", "1", "2")
 		n[0].do(shovelOf(""))
-		check(t, n[0].current.Load().removeParameter(t.Context(), first))
+		must.Succeed(t, n[0].current.Load().removeParameter(t.Context(), first))
 		c.empties("ha.to", "3")
 		if record() == nil {
 			t.Error("the successor was removed")
@@ -49,9 +50,9 @@ func TestLinksFollowQueues(t *testing.T) {
 		n[0].policy("^federated", `{"federation-upstream":"u"}`)
 		time.Sleep(time.Second)
 		c.publish("upstream", "1")
-		check(t, next(t, c.declare("federated", nil).consume("federated")).Ack(false))
+		must.Succeed(t, next(t, c.declare("federated", nil).consume("federated")).Ack(false))
 		_, err := c.QueueDelete("federated", false, false, false)
-		check(t, err)
+		must.Succeed(t, err)
 		until(t, "the link is gone", func() bool { return len(n[0].Jobs().Statuses(federation.QueueLink)) == 0 })
 	})
 }

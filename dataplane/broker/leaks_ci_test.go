@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"warren/dataplane/message/amqp10wire"
+	"warren/metadata/base/must"
 )
 
 // dialogue is what a client of one protocol sends, as bytes: the state of a client library would count as the node's memory.
@@ -188,14 +189,14 @@ func (m *member) visit(d *dialogue, port, ending, number int) error {
 // tlsPorts is the configuration of all ports with TLS, with a certificate that signs itself.
 func tlsPorts(t *testing.T) string {
 	public, private, err := ed25519.GenerateKey(nil)
-	check(t, err)
+	must.Succeed(t, err)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Date(2999, 1, 1, 0, 0, 0, 0, time.UTC)}
 	certificate, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
-	check(t, err)
+	must.Succeed(t, err)
 	key, err := x509.MarshalPKCS8PrivateKey(private)
-	check(t, err)
+	must.Succeed(t, err)
 	path := filepath.Join(t.TempDir(), "both.pem")
-	check(t, os.WriteFile(path, append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
+	must.Succeed(t, os.WriteFile(path, append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...), 0o600))
 	var conf strings.Builder
 	conf.WriteString("listeners.ssl.1 = 5671\nstomp.listeners.ssl.1 = 61614\nmqtt.listeners.ssl.1 = 8883\n" +

@@ -11,6 +11,7 @@ import (
 
 	"warren/dataplane/broker/queues/queueproxy"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -22,18 +23,18 @@ func TestChannelKeepsNothingOfDeletedQueues(t *testing.T) {
 		for i := range 20 {
 			name := fmt.Sprint("reply ", i)
 			server.declare(name, nil)
-			check(t, server.ExchangeDeclare(name, "fanout", false, false, false, false, nil))
-			check(t, server.Publish(name, "", false, false, rabbit.Publishing{}))
+			must.Succeed(t, server.ExchangeDeclare(name, "fanout", false, false, false, false, nil))
+			must.Succeed(t, server.Publish(name, "", false, false, rabbit.Publishing{}))
 			server.publish(name, "got", "consumed")
-			check(t, server.take(name).Ack(false))
-			check(t, next(t, server.consume(name)).Ack(false))
+			must.Succeed(t, server.take(name).Ack(false))
+			must.Succeed(t, next(t, server.consume(name)).Ack(false))
 			proxies = append(proxies, weak.Make(n[0].current.Load().proxies.Proxy(backingqueue.ID(n[0].queue(name).ID))))
 			_, err := server.QueueDelete(name, false, false, false)
-			check(t, err)
-			check(t, server.ExchangeDelete(name, false, false))
+			must.Succeed(t, err)
+			must.Succeed(t, server.ExchangeDelete(name, false, false))
 		}
 		server.declare("last", nil).publish("last", "m") // buffers that are used again name the last queue
-		check(t, next(t, server.consume("last")).Ack(false))
+		must.Succeed(t, next(t, server.consume("last")).Ack(false))
 		time.Sleep(10 * time.Second)
 		runtime.GC()
 		for i, p := range proxies {
@@ -54,14 +55,14 @@ func TestConnectionKeepsNothingOfDeletedQueues(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].client()
 		_, err := c.QueueDeclare("lasting", false, false, true, false, nil)
-		check(t, err)
+		must.Succeed(t, err)
 		var records []weak.Pointer[state.Queue]
 		for range 40 {
 			q, err := c.QueueDeclare("", false, false, true, false, nil)
-			check(t, err)
+			must.Succeed(t, err)
 			records = append(records, weak.Make(n[0].queue(q.Name)))
 			_, err = c.QueueDelete(q.Name, false, false, false)
-			check(t, err)
+			must.Succeed(t, err)
 		}
 		time.Sleep(10 * time.Second)
 		runtime.GC()
@@ -70,7 +71,7 @@ func TestConnectionKeepsNothingOfDeletedQueues(t *testing.T) {
 				t.Errorf("the record of the deleted queue %d is still in memory", i)
 			}
 		}
-		check(t, c.conn.Close())
+		must.Succeed(t, c.conn.Close())
 		until(t, "the remaining queue goes with its connection", func() bool { return n[0].queue("lasting") == nil })
 	})
 }

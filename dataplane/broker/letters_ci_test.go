@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 // A consumer rejects its messages and leaves at once, which ends their queue.
@@ -26,15 +28,15 @@ func TestDeadLettersOutliveTheirQueue(t *testing.T) {
 				c, bodies := n[0].client(), numbered(600) // more than one window of letters
 				args := rabbit.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
 				_, err := c.QueueDeclare(queue, true, way.autoDelete, way.exclusive, false, args)
-				check(t, err)
+				must.Succeed(t, err)
 				c.publish(queue, bodies...)
 				deliveries := c.consume(queue)
 				var last rabbit.Delivery
 				for range bodies {
 					last = next(t, deliveries)
 				}
-				check(t, last.Nack(true, false))
-				check(t, way.leave(c, queue))
+				must.Succeed(t, last.Nack(true, false))
+				must.Succeed(t, way.leave(c, queue))
 				until(t, queue+" is deleted", func() bool { return n[0].queue(queue) == nil })
 				if purged, err := target.QueuePurge("dead", false); purged != len(bodies) || err != nil {
 					t.Errorf("%s on %d nodes: %d of %d dead letters have arrived (%v)", queue, nodes, purged, len(bodies), err)

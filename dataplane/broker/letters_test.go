@@ -8,6 +8,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/base/info"
+	"warren/metadata/base/must"
 )
 
 // Dead letters wait for a missing exchange until a policy changes.
@@ -38,7 +39,7 @@ func TestLetterIsCountedOnceHoweverOftenItIsTried(t *testing.T) {
 		c := n[0].client().declare("q", rabbit.Table{"x-message-ttl": 0, "x-dead-letter-exchange": "amq.fanout"})
 		n[2].client().declare("down", nil)
 		for _, queue := range []string{"q", "down"} {
-			check(t, c.QueueBind(queue, "", "amq.fanout", false, nil))
+			must.Succeed(t, c.QueueBind(queue, "", "amq.fanout", false, nil))
 		}
 		stopAll(n[2])
 		c.publish("q", "m")

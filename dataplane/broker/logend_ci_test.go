@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"warren/metadata/base/must"
 )
 
 // An older log has no wrong checksum. bbolt makes one of a log whose newer header is damaged.
@@ -15,16 +17,16 @@ func TestMetadataThatHaveLostTheirEnd(t *testing.T) {
 	run := func() {
 		n := start(t, cfg)
 		n.Stop()
-		check(t, <-n.ended)
+		must.Succeed(t, <-n.ended)
 	}
 	run()
 	log := filepath.Join(cfg.DataDir, "raft", "raft.db")
 	older, err := os.ReadFile(log)
-	check(t, err)
+	must.Succeed(t, err)
 	run()
-	check(t, os.WriteFile(log, older, 0o600))
+	must.Succeed(t, os.WriteFile(log, older, 0o600))
 	_, err = Start(cfg)
 	fails(t, err, "were applied, and are missing")
-	check(t, os.Remove(filepath.Join(cfg.DataDir, "raft", "applied")))
+	must.Succeed(t, os.Remove(filepath.Join(cfg.DataDir, "raft", "applied")))
 	run()
 }

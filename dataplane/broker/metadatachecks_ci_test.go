@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -37,11 +38,11 @@ func TestNodeReadsItsMetadataEveryHour(t *testing.T) {
 		time.Sleep(59 * time.Minute)
 		n.do(&state.PutVhost{Name: "other"})
 		last, err := n.metadata.LastIndex()
-		check(t, err)
+		must.Succeed(t, err)
 		var entry raft.Log
-		check(t, n.metadata.GetLog(last, &entry))
+		must.Succeed(t, n.metadata.GetLog(last, &entry))
 		entry.Data = []byte("altered")
-		check(t, n.metadata.StoreLog(&entry))
+		must.Succeed(t, n.metadata.StoreLog(&entry))
 
 		const damaged = "the metadata on disk are damaged"
 		time.Sleep(45 * time.Second)

@@ -12,6 +12,7 @@ import (
 
 	"warren/dataplane/door/mqtt/mqtttest"
 	"warren/dataplane/door/mqtt/packet"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -79,7 +80,7 @@ func (m *member) tryDevice(h hello) (*device, error) {
 func (m *member) device(h hello) *device {
 	m.t.Helper()
 	d, err := m.tryDevice(h)
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	return d
 }
 
@@ -103,7 +104,7 @@ func (d *device) ask(p *packet.Packet, want packet.Type) (*packet.Packet, error)
 func (d *device) must(p *packet.Packet, want packet.Type) *packet.Packet {
 	d.t.Helper()
 	answer, err := d.ask(p, want)
-	check(d.t, err)
+	must.Succeed(d.t, err)
 	return answer
 }
 
@@ -122,7 +123,7 @@ func (d *device) trySubscribe(f packet.Filter, more ...packet.Property) error {
 
 func (d *device) on(filter string, qos byte) *device {
 	d.t.Helper()
-	check(d.t, d.trySubscribe(packet.Filter{Text: filter, QoS: qos}))
+	must.Succeed(d.t, d.trySubscribe(packet.Filter{Text: filter, QoS: qos}))
 	return d
 }
 
@@ -150,7 +151,7 @@ func (d *device) tryPut(p *packet.Packet) error {
 func (d *device) put(all ...*packet.Packet) *device {
 	d.t.Helper()
 	for _, p := range all {
-		check(d.t, d.tryPut(p))
+		must.Succeed(d.t, d.tryPut(p))
 	}
 	return d
 }
@@ -174,7 +175,7 @@ func (d *device) rest() (all []*packet.Packet) {
 			if !open {
 				d.t.Fatal(d.ended())
 			}
-			check(d.t, d.Acknowledge(d.t.Context(), m))
+			must.Succeed(d.t, d.Acknowledge(d.t.Context(), m))
 			all = append(all, m)
 		case <-time.After(time.Second):
 			return all
@@ -201,7 +202,7 @@ func (d *device) gets(bodies ...string) []*packet.Packet {
 
 func (d *device) leave(more ...packet.Property) {
 	d.t.Helper()
-	check(d.t, d.Send(&packet.Packet{Type: packet.Disconnect, Properties: more}))
+	must.Succeed(d.t, d.Send(&packet.Packet{Type: packet.Disconnect, Properties: more}))
 	if err := d.ended(); !errors.Is(err, mqtttest.ErrClosed) {
 		d.t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/dataplane/door/mqtt/packet"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -207,7 +208,7 @@ func TestMQTTGoesOnBesideAFullDisk(t *testing.T) {
 		n[1].device(hello{}).put(note("a", "waiting", 2))
 		n[0].disk.Limit(1 << 30)
 		space, err := n[0].disk.Space("/data")
-		check(t, err)
+		must.Succeed(t, err)
 		n[0].disk.Limit(int64(space.Total-space.Free) + 4096)
 		time.Sleep(time.Minute)
 		reader := n[1].device(lasting("d"))

@@ -10,6 +10,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/door/mqtt/packet"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -30,11 +31,11 @@ func TestMQTTQoS0IsSettledBeforeItIsWritten(t *testing.T) {
 		n[0].device(lasting("d")).on("a", 1).leave()
 		n[0].device(hello{}).put(note("a", string(make([]byte, beyondBuffers)), 0), note("a", "next", 1))
 		nc, err := n[0].Dial(t.Context(), "tcp", n[0].name+":1883")
-		check(t, err)
+		must.Succeed(t, err)
 		_, err = nc.Write([]byte("\x10\x1b\x00\x04MQTT\x04\xc0\x00\x00\x00\x01d\x00\x05guest\x00\x05guest")) // CONNECT
-		check(t, err)
+		must.Succeed(t, err)
 		_, err = io.ReadFull(nc, make([]byte, 1000))
-		check(t, errors.Join(err, nc.Close()))
+		must.Succeed(t, errors.Join(err, nc.Close()))
 		if again := n[0].comeBack(lasting("d")).rest(); len(again) != 1 {
 			t.Errorf("%d messages come, want only the one with QoS 1", len(again))
 		}
@@ -66,7 +67,7 @@ func TestMQTTQoS2FromAPublisherWhoseNodeGoes(t *testing.T) {
 		writer.must(with(2, "received"), packet.PubRec)
 		writer.must(with(3, "repeated"), packet.PubRec)
 		writer.must(with(4, "released"), packet.PubRec)
-		check(t, writer.Send(release(4)))
+		must.Succeed(t, writer.Send(release(4)))
 		goes()
 		writer = n[1].comeBack(lasting("writer")).isPresent(true)
 		for _, id := range []uint16{1, 4, 2} {
@@ -81,7 +82,7 @@ func TestMQTTQoS2ToASubscriberWhoseNodeGoes(t *testing.T) {
 	eachEnd(t, "", func(t *testing.T, n []*member, goes func()) {
 		reader, writer := n[0].device(lasting("reader")).on("a", 2), n[2].device(hello{})
 		writer.put(note("a", "complete", 2), note("a", "received", 2), note("a", "sent", 2))
-		check(t, reader.Acknowledge(t.Context(), reader.peek("complete")))
+		must.Succeed(t, reader.Acknowledge(t.Context(), reader.peek("complete")))
 		received, sent := reader.peek("received"), reader.peek("sent")
 		time.Sleep(time.Second)
 		reader.must(&packet.Packet{Type: packet.PubRec, ID: received.ID}, packet.PubRel)
@@ -90,12 +91,12 @@ func TestMQTTQoS2ToASubscriberWhoseNodeGoes(t *testing.T) {
 		if again := next(t, reader.Answers); again.Type != packet.PubRel || again.ID != received.ID {
 			t.Fatalf("got %+v, want the PUBREL of %d", again, received.ID)
 		}
-		check(t, reader.Send(&packet.Packet{Type: packet.PubComp, ID: received.ID}))
+		must.Succeed(t, reader.Send(&packet.Packet{Type: packet.PubComp, ID: received.ID}))
 		again := reader.peek("sent")
 		if again.ID != sent.ID || !again.Dup {
 			t.Fatalf("got %+v, which had the identifier %d", again, sent.ID)
 		}
-		check(t, reader.Acknowledge(t.Context(), again))
+		must.Succeed(t, reader.Acknowledge(t.Context(), again))
 		writer.put(note("a", "later", 2))
 		reader.gets("later")
 		reader.leave(packet.Property{ID: packet.SessionExpiry})
@@ -119,7 +120,7 @@ func TestMQTTQoS2WhoseMessageHasLeftTheQueue(t *testing.T) {
 		purged := reader.peek("purged")
 		reader.leave()
 		_, err := n[0].client().QueuePurge("mqtt-subscription-readerqos1", false)
-		check(t, err)
+		must.Succeed(t, err)
 		reader = n[0].device(lasting("reader"))
 		writer.put(note("a", "later", 2))
 		if later, release := reader.peek("later"), next(t, reader.Answers); later.ID == purged.ID || release.ID != purged.ID {
@@ -225,7 +226,7 @@ func TestMQTTQoS2ThatIsTooLargeForTheNextConnection(t *testing.T) {
 		if release := next(t, reader.Answers); release.Type != packet.PubRel || release.ID != sent.ID {
 			t.Fatalf("got %+v, want the PUBREL of %d", release, sent.ID)
 		}
-		check(t, reader.Send(&packet.Packet{Type: packet.PubComp, ID: sent.ID}))
+		must.Succeed(t, reader.Send(&packet.Packet{Type: packet.PubComp, ID: sent.ID}))
 		reader.gets()
 		reader.leave()
 		reader = n[0].device(lasting("reader"))
@@ -257,7 +258,7 @@ func TestMQTTSessionThatHasLostAQueueIsNotPresent(t *testing.T) {
 			n[0].device(lasting("d")).on("a", 0).on("b", 1).on("$share/g/c", 1).leave()
 			n[0].device(lasting("d")).isPresent(true).leave()
 			_, err := n[0].client().QueueDelete(state.SessionPrefix+lost, false, false, false)
-			check(t, err)
+			must.Succeed(t, err)
 			n[0].device(lasting("d")).isPresent(false).leave()
 			n[0].device(lasting("d")).isPresent(true).on("a", 0).on("b", 1).leave()
 			n[0].device(hello{}).put(note("b", "kept", 1))
@@ -291,7 +292,7 @@ func TestMQTTWillDoesNotReplaceWhatItsDeviceRetainsLater(t *testing.T) {
 func TestMQTTCopiedIdentityIsNoDuplicate(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		worker := n[0].client().declare("in", nil)
-		check(t, worker.QueueBind("in", "a", "amq.topic", false, nil))
+		must.Succeed(t, worker.QueueBind("in", "a", "amq.topic", false, nil))
 		reader := n[0].device(lasting("reader")).on("a", 2)
 		n[0].device(hello{}).put(note("a", "first", 2))
 		first := reader.peek("first")
@@ -299,7 +300,7 @@ func TestMQTTCopiedIdentityIsNoDuplicate(t *testing.T) {
 		reader.Close()
 		time.Sleep(time.Second)
 		copied := rabbit.Publishing{Headers: worker.take("in").Headers, DeliveryMode: rabbit.Persistent, Body: []byte("second")}
-		check(t, worker.Publish("amq.topic", "a", false, false, copied))
+		must.Succeed(t, worker.Publish("amq.topic", "a", false, false, copied))
 		n[0].comeBack(lasting("reader")).peek("second")
 	})
 }
@@ -337,14 +338,14 @@ func TestMQTTRetainedMessagesComeUntilTheyAreAcknowledged(t *testing.T) {
 			narrow.more = packet.Properties{{ID: packet.ReceiveMaximum, Number: 1}}
 			d := n[0].device(narrow)
 			d.on("had", qos).gets("0")
-			check(t, d.trySubscribe(packet.Filter{Text: "not", QoS: qos, RetainHandling: 2}))
+			must.Succeed(t, d.trySubscribe(packet.Filter{Text: "not", QoS: qos, RetainHandling: 2}))
 			d.on("a/+", qos).peek("1")
 			goes()
 			d = n[1].comeBack(lasting("d")).isPresent(true)
 			if qos == 2 { // the old exchange is ended, so that the client frees its identifier
 				release, err := d.Answer(testContext(t), packet.PubRel)
-				check(t, err)
-				check(t, d.Send(&packet.Packet{Type: packet.PubComp, ID: release.ID}))
+				must.Succeed(t, err)
+				must.Succeed(t, d.Send(&packet.Packet{Type: packet.PubComp, ID: release.ID}))
 			}
 			if again := d.gets("1", "2"); !again[0].Retain || again[0].QoS != qos {
 				t.Errorf("it comes again as %+v", again[0])

@@ -7,6 +7,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/door/mqtt/packet"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -17,14 +18,14 @@ func TestMQTTRepeatsOfARefusedMessageMakeNoDeadLetters(t *testing.T) {
 		c := n[0].client().declare("dead", nil).declare("full", rabbit.Table{
 			"x-max-length": int64(1), "x-overflow": "reject-publish-dlx", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead",
 		})
-		check(t, c.QueueBind("full", "a", "amq.topic", false, nil))
+		must.Succeed(t, c.QueueBind("full", "a", "amq.topic", false, nil))
 		d := n[0].device(hello{id: "d", version: packet.V311}).put(note("a", "first", 1))
 		answer := make(chan error, 1)
 		go func() { answer <- d.tryPut(note("a", "second", 1)) }()
 		time.Sleep(5 * time.Second)
 		_, err := c.QueuePurge("full", false)
-		check(t, err)
-		check(t, <-answer)
+		must.Succeed(t, err)
+		must.Succeed(t, <-answer)
 		c.empties("full", "second")
 		c.empties("dead", "second")
 	})
@@ -33,7 +34,7 @@ func TestMQTTRepeatsOfARefusedMessageMakeNoDeadLetters(t *testing.T) {
 func TestMQTTRepeatsOfARefusedMessageSlowDown(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("full", roomForOne)
-		check(t, c.QueueBind("full", "a", "amq.topic", false, nil))
+		must.Succeed(t, c.QueueBind("full", "a", "amq.topic", false, nil))
 		d := n[0].device(hello{id: "d", version: packet.V311}).put(note("a", "first", 1))
 		if d.tryPut(note("a", "second", 1)) == nil {
 			t.Fatal("a full queue has taken a message")
@@ -59,7 +60,7 @@ func TestMQTTQoS2IsNotRefusedWhileItsQueueIsSilent(t *testing.T) {
 		n[0].policy("^far", `{"ha-mode":"all"}`)
 		c := n[2].client().declare("far", nil)
 		n[0].awaitMirrors("far", 2)
-		check(t, c.QueueBind("far", "a", "amq.topic", false, nil))
+		must.Succeed(t, c.QueueBind("far", "a", "amq.topic", false, nil))
 		d := n[0].device(lasting("d")).put(note("a", "x", 2))
 		n[0].awaitMirrors(state.SessionTable, 2)
 		defer n[2].cutOff()()
@@ -72,7 +73,7 @@ func TestMQTTQoS2IsNotRefusedWhileItsQueueIsSilent(t *testing.T) {
 
 func TestMQTTQoS2IsStillRefusedForAQueueThatIsFull(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
-		check(t, n[0].client().declare("full", roomForOne).QueueBind("full", "a", "amq.topic", false, nil))
+		must.Succeed(t, n[0].client().declare("full", roomForOne).QueueBind("full", "a", "amq.topic", false, nil))
 		d := n[0].device(lasting("d"))
 		for taken := 0; d.tryPut(note("a", "x", 2)) == nil; taken++ {
 			if taken > 200 {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"warren/dataplane/door/mqtt/packet"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -17,7 +18,7 @@ func TestMQTTClientHearsOfARemovedBinding(t *testing.T) {
 		d.leave()
 		d = n[0].device(lasting("d")).isPresent(true)
 		bystander := n[0].device(lasting("e")).on("a", 1)
-		check(t, operator.QueueUnbind(state.SessionPrefix+"dqos1", "a", "amq.topic", nil))
+		must.Succeed(t, operator.QueueUnbind(state.SessionPrefix+"dqos1", "a", "amq.topic", nil))
 		refusedWith(t, d.ended(), packet.BrokerError)
 		bystander.put(note("a", "for the other", 1), note("b", "kept", 1)).gets("for the other")
 		n[1].device(lasting("d")).isPresent(false).Close() // it may not have got that CONNACK
@@ -31,17 +32,17 @@ func TestMQTTClientHearsOfARemovedBinding(t *testing.T) {
 func TestMQTTClientsHearOfADeletedExchange(t *testing.T) {
 	withMQTT(t, 1, "mqtt.exchange = devices", func(t *testing.T, n []*member) {
 		operator := n[0].client()
-		check(t, operator.ExchangeDeclare("devices", "topic", true, false, false, false, nil))
+		must.Succeed(t, operator.ExchangeDeclare("devices", "topic", true, false, false, false, nil))
 		n[0].device(lasting("away")).on("a", 1).leave()
 		connected := []*device{n[0].device(hello{}).on("a", 0), n[0].device(hello{}).on("a", 1), n[0].device(hello{}).on("$share/g/a", 1)}
-		check(t, operator.ExchangeDelete("devices", false, false))
+		must.Succeed(t, operator.ExchangeDelete("devices", false, false))
 		for _, d := range connected {
 			refusedWith(t, d.ended(), packet.BrokerError)
 		}
 		if n[0].device(lasting("away")).isPresent(false).trySubscribe(packet.Filter{Text: "a", QoS: 1}) == nil {
 			t.Error("a subscription works without its exchange")
 		}
-		check(t, operator.ExchangeDeclare("devices", "topic", true, false, false, false, nil))
+		must.Succeed(t, operator.ExchangeDeclare("devices", "topic", true, false, false, false, nil))
 		n[0].device(lasting("away")).isPresent(false).on("a", 1).put(note("a", "again", 1)).gets("again")
 	})
 }

@@ -10,6 +10,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/door/mqtt/packet"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -102,7 +103,7 @@ func TestMQTTMessageLetsASubscriptionUnderWayGoFirst(t *testing.T) {
 	withMQTT(t, 3, "", func(t *testing.T, n []*member) {
 		reader, writer := n[0].device(hello{}), n[0].device(hello{})
 		heal := n[2].cutOff() // a declaration waits for it
-		check(t, reader.Send(&packet.Packet{Type: packet.Subscribe, Filters: []packet.Filter{{Text: "a", QoS: 1}}}))
+		must.Succeed(t, reader.Send(&packet.Packet{Type: packet.Subscribe, Filters: []packet.Filter{{Text: "a", QoS: 1}}}))
 		time.Sleep(10 * time.Millisecond)
 		began := time.Now()
 		writer.put(note("b", "", 1))
@@ -120,9 +121,9 @@ func TestMQTTMessageLetsASubscriptionUnderWayGoFirst(t *testing.T) {
 func TestMQTTSubscriptionOptionsOutlastTheConnection(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		d := n[0].device(lasting("d"))
-		check(t, d.trySubscribe(packet.Filter{Text: "own", QoS: 1, NoLocal: true}))
-		check(t, d.trySubscribe(packet.Filter{Text: "f", QoS: 2, RetainAsPublished: true}, packet.Property{ID: packet.SubscriptionID, Number: 7}))
-		check(t, d.trySubscribe(packet.Filter{Text: "f/#", QoS: 1}, packet.Property{ID: packet.SubscriptionID, Number: 300}))
+		must.Succeed(t, d.trySubscribe(packet.Filter{Text: "own", QoS: 1, NoLocal: true}))
+		must.Succeed(t, d.trySubscribe(packet.Filter{Text: "f", QoS: 2, RetainAsPublished: true}, packet.Property{ID: packet.SubscriptionID, Number: 7}))
+		must.Succeed(t, d.trySubscribe(packet.Filter{Text: "f/#", QoS: 1}, packet.Property{ID: packet.SubscriptionID, Number: 300}))
 		d.leave()
 		d = n[0].device(lasting("d")).isPresent(true)
 		n[0].device(hello{}).put(note("own", "another's", 1))
@@ -132,7 +133,7 @@ func TestMQTTSubscriptionOptionsOutlastTheConnection(t *testing.T) {
 			t.Errorf("got %+v", m)
 		}
 		for _, step := range []struct{ handling, want byte }{{packet.RetainedNever, 0}, {packet.RetainedIfNew, 0}, {packet.RetainedAlways, 1}} {
-			check(t, d.trySubscribe(packet.Filter{Text: "+", RetainHandling: step.handling}))
+			must.Succeed(t, d.trySubscribe(packet.Filter{Text: "+", RetainHandling: step.handling}))
 			if got := len(d.rest()); got != int(step.want) {
 				t.Errorf("retain handling %d gives %d messages", step.handling, got)
 			}
@@ -185,7 +186,7 @@ func TestMQTTProperties(t *testing.T) {
 	}
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		other := n[0].client().declare("q", nil)
-		check(t, other.QueueBind("q", "#", "amq.topic", false, nil))
+		must.Succeed(t, other.QueueBind("q", "#", "amq.topic", false, nil))
 		d := n[0].device(hello{}).on("p/q", 1)
 		for _, properties := range []packet.Properties{plain, odd} {
 			sent := note("p/q", "x", 1)
@@ -198,7 +199,7 @@ func TestMQTTProperties(t *testing.T) {
 		if fmt.Sprint(m.RoutingKey, m.DeliveryMode, m.ContentType, m.CorrelationId, m.Headers) != "p.q2text/plain7map[k:v x-reply-to-topic:answers.me]" {
 			t.Errorf("AMQP gets %+v", m)
 		}
-		check(t, other.Publish("amq.topic", "p.q", false, false, rabbit.Publishing{
+		must.Succeed(t, other.Publish("amq.topic", "p.q", false, false, rabbit.Publishing{
 			Body: []byte("y"), ContentType: "text/plain", CorrelationId: "7", Expiration: "60000",
 			Headers: rabbit.Table{
 				"k": "v", "n": 5, "list": []any{1}, "trace": "two\nlines", "x-reply-to-topic": "answers.me", "x-mqtt": []byte{1, 0, 200},
@@ -215,7 +216,7 @@ func TestMQTTMakesTopicsOfKeysThatAreNone(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		d, other := n[0].device(hello{}).on("#", 1), n[0].client()
 		for _, key := range []string{"", "s.#", "s.a+b", "s.\n", "s.t"} {
-			check(t, other.Publish("amq.topic", key, false, false, rabbit.Publishing{Body: []byte(key)}))
+			must.Succeed(t, other.Publish("amq.topic", key, false, false, rabbit.Publishing{Body: []byte(key)}))
 		}
 		for i, m := range d.gets("s.#", "s.a+b", "s.\n", "s.t") {
 			if want := []string{"s/\uFFFD", "s/a\uFFFDb", "s/\uFFFD", "s/t"}[i]; m.Topic != want {
@@ -229,7 +230,7 @@ func TestMQTTDeliversWhatIsSentToAQueueWhoseNameIsNoTopic(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		d, link := n[0].device(hello{id: "a+b"}).on("s/#", 1), n[0].client()
 		for topic, headers := range map[string]rabbit.Table{"s/t": {"x-original-routing-key": "s.t"}, "mqtt-subscription-a_bqos1": nil} {
-			check(t, link.Publish("", "mqtt-subscription-a+bqos1", false, false, rabbit.Publishing{Headers: headers, Body: []byte("m")}))
+			must.Succeed(t, link.Publish("", "mqtt-subscription-a+bqos1", false, false, rabbit.Publishing{Headers: headers, Body: []byte("m")}))
 			if got := d.gets("m")[0].Topic; got != topic {
 				t.Errorf("the topic is %q, want %q", got, topic)
 			}
@@ -253,7 +254,7 @@ func TestMQTTKeepsToTheClientsLimits(t *testing.T) {
 			t.Errorf("got %+v and %+v", first, second)
 		}
 		d.gets()
-		check(t, d.Acknowledge(t.Context(), first))
+		must.Succeed(t, d.Acknowledge(t.Context(), first))
 		if m := d.gets("3")[0]; m.Topic != "bb" || len(m.Properties) > 0 {
 			t.Errorf("got %+v", m)
 		}
@@ -449,7 +450,7 @@ func TestMQTTReaderCannotEndTheHandshakesOfASession(t *testing.T) {
 			if subscribed {
 				owner.must(&packet.Packet{Type: packet.PingReq}, packet.PingResp)
 				end := &packet.Packet{Type: packet.Disconnect, Properties: packet.Properties{{ID: packet.SessionExpiry}}}
-				check(t, n[0].device(reader).Send(end))
+				must.Succeed(t, n[0].device(reader).Send(end))
 			}
 			time.Sleep(time.Second)
 			watcher.gets()

@@ -15,6 +15,7 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/clients"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -53,7 +54,7 @@ func (m *member) discards(queue string) (d info.Discards) {
 		d = f.Discarded
 		return nil
 	})
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	return d
 }
 
@@ -73,8 +74,8 @@ func TestMessagesThatLeaveWithoutAConsumerAreCounted(t *testing.T) {
 			"expired":  {args: rabbit.Table{"x-message-ttl": int32(1)}, want: info.Discards{Expired: 3}},
 			"full":     {args: rabbit.Table{"x-max-length": int32(1)}, want: info.Discards{OverLength: 2}},
 			"refusing": {args: rabbit.Table{"x-max-length": int32(1), "x-overflow": "reject-publish"}, want: info.Discards{Refused: 2}},
-			"rejected": {then: func(q string) { check(t, c.take(q).Reject(false)) }, want: info.Discards{Rejected: 1}},
-			"purged":   {then: func(q string) { _, err := c.QueuePurge(q, false); check(t, err) }, want: info.Discards{Purged: 3}},
+			"rejected": {then: func(q string) { must.Succeed(t, c.take(q).Reject(false)) }, want: info.Discards{Rejected: 1}},
+			"purged":   {then: func(q string) { _, err := c.QueuePurge(q, false); must.Succeed(t, err) }, want: info.Discards{Purged: 3}},
 			"lettered": {args: expireTo("", "target"), want: info.Discards{Expired: 3, DeadLettered: 3}},
 			"circle":   {args: expireTo("", "circle"), want: info.Discards{Expired: 3, DeadLettered: 3, Cycle: 3}, logs: "shows a cycle"},
 			"missing":  {args: expireTo("absent", "k"), want: info.Discards{Expired: 3, DeadLettered: 3, NoExchange: 3}, logs: "does not exist"},
@@ -101,7 +102,7 @@ func TestUnroutableMessagesAreCountedForTheirExchange(t *testing.T) {
 		c := n[0].client()
 		for _, mandatory := range []bool{false, false, true} {
 			confirm, err := c.PublishWithDeferredConfirm("amq.direct", "nobody", mandatory, false, rabbit.Publishing{})
-			check(t, err)
+			must.Succeed(t, err)
 			next(t, confirm.Done())
 		}
 		var got info.Messages
@@ -161,24 +162,24 @@ func TestEventExchange(t *testing.T) {
 		n[0].do(&state.PutUser{User: state.User{Name: "app", PasswordHash: state.HashPassword([4]byte{}, "app")}},
 			&state.SetPermission{Permission: state.Permission{User: "app", Vhost: "/", Configure: ".*", Write: ".*", Read: ".*"}})
 		app, err := n[0].logIn("app", "/")
-		check(t, err)
+		must.Succeed(t, err)
 		fails(t, app.declare("spy", nil).QueueBind("spy", "#", state.EventExchange, false, nil), "no exchange")
 
 		c := n[0].client().declare("events", nil)
 		for _, key := range []string{"queue.created", "consumer.*", "user.password.*", "connection.closed"} {
-			check(t, c.QueueBind("events", key, state.EventExchange, false, nil))
+			must.Succeed(t, c.QueueBind("events", key, state.EventExchange, false, nil))
 		}
 		expect := func(key, header string, value any) {
 			t.Helper()
 			d := c.take("events")
-			check(t, d.Ack(false))
+			must.Succeed(t, d.Ack(false))
 			if d.RoutingKey != key || d.Headers[header] != value || d.Timestamp.IsZero() {
 				t.Fatalf("got %s with %v, want %s with %s = %v", d.RoutingKey, d.Headers, key, header, value)
 			}
 		}
 		for i, m := range n { // the leader publishes the event, whichever node the user has asked
 			app, err := m.logIn("app", "/")
-			check(t, err)
+			must.Succeed(t, err)
 			app.declare(fmt.Sprint("of-app-", i), nil)
 			expect("queue.created", "user_who_performed_action", "app")
 		}
@@ -189,7 +190,7 @@ func TestEventExchange(t *testing.T) {
 		expect("user.password.cleared", "name", "app")
 		other.consume("orders")
 		expect("consumer.created", "queue", "orders")
-		check(t, other.conn.Close())
+		must.Succeed(t, other.conn.Close())
 		expect("consumer.deleted", "channel", listed.Channels[0].PID.String())
 		expect("connection.closed", "pid", listed.Connection.PID.String())
 		c.empties("events") // each came once, though all nodes apply the metadata

@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/broker/cluster/membership"
 	"warren/dataplane/broker/cluster/offline"
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -23,10 +24,10 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 		a := n[0]
 		for _, address := range []string{":5672", ":25672"} {
 			taken, err := a.Listen(t.Context(), net.ListenConfig{}, "tcp", address)
-			check(t, err)
+			must.Succeed(t, err)
 			_, err = Start(a.config)
 			fails(t, err, address)
-			check(t, taken.Close())
+			must.Succeed(t, taken.Close())
 		}
 		missing := config.TLS{CACertFile: "missing.pem", CertFile: "missing.pem", KeyFile: "missing.pem"}
 		for _, spoil := range []func(*config.Config){
@@ -83,7 +84,7 @@ func TestWhatANewClusterBeginsWith(t *testing.T) {
 		for range 2 {
 			startAll(a)
 			c, err := a.logIn("ops", "v")
-			check(t, err)
+			must.Succeed(t, err)
 			_, err = c.declare("own", nil).QueueDeclare("other", true, false, false, false, nil)
 			fails(t, err, "ACCESS_REFUSED")
 			if name, tags := c.conn.Properties["cluster_name"], (currentInc{a.Node}).user("ops").Tags; name != "ours" || fmt.Sprint(tags) != "[monitoring]" {
@@ -127,13 +128,13 @@ func TestResetLeavesTheCluster(t *testing.T) {
 		stopAll(n[2])
 		time.Sleep(time.Second)
 		cfg, err := n[2].config.Offline()
-		check(t, err)
+		must.Succeed(t, err)
 		stopped, err := offline.Start(cfg, nil)
-		check(t, err)
+		must.Succeed(t, err)
 		reset := stopped.Reset(t.Context(), false)
 		stopped.Stop()
 		_, err = stopped.Run(t.Context())
-		check(t, errors.Join(reset, err))
+		must.Succeed(t, errors.Join(reset, err))
 		if r := n[1].sees(n[2]); r != nil {
 			t.Errorf("still known: %+v", r)
 		}

@@ -8,6 +8,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -16,19 +17,19 @@ import (
 func TestHistoryCrossesNodes(t *testing.T) {
 	inCluster(t, 2, "", func(t *testing.T, n []*member) {
 		c := n[0].client()
-		check(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
+		must.Succeed(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
 		for _, p := range []rabbit.Publishing{
 			{Body: []byte("brief"), Expiration: "5000", DeliveryMode: rabbit.Persistent},
 			{Body: []byte("persistent"), DeliveryMode: rabbit.Persistent},
 			{Body: []byte("transient")},
 		} {
 			confirm, err := c.PublishWithDeferredConfirm("h", "", false, false, p)
-			check(t, err)
+			must.Succeed(t, err)
 			next(t, confirm.Done())
 		}
 		c = n[1].client().declare("now", nil).declare("later", nil)
-		check(t, c.QueueBind("now", "", "h", false, nil))
-		check(t, c.QueueBind("later", "", "h", false, nil))
+		must.Succeed(t, c.QueueBind("now", "", "h", false, nil))
+		must.Succeed(t, c.QueueBind("later", "", "h", false, nil))
 		c.empties("now", "brief", "persistent", "transient")
 		time.Sleep(6 * time.Second)
 		stopAll(n[1])
@@ -46,7 +47,7 @@ func TestDeadLetterOutlivesItsMaster(t *testing.T) {
 		stopAll(n[2])
 		c.publish("ha", "1")
 		time.Sleep(5 * time.Second)
-		check(t, n[0].Masters.Transfer(t.Context(), n[0].queue("ha"), "rabbit@b"))
+		must.Succeed(t, n[0].Masters.Transfer(t.Context(), n[0].queue("ha"), "rabbit@b"))
 		startAll(n[2])
 		time.Sleep(5 * time.Second)
 		c.empties("dead", "1")
@@ -176,15 +177,15 @@ func TestLocalDialer(t *testing.T) {
 		}
 		dial("wrong")
 		fails(t, <-dialled, "the password is wrong")
-		check(t, a.Maintenance.Drain(t.Context()))
+		must.Succeed(t, a.Maintenance.Drain(t.Context()))
 		go dial("guest")
 		time.Sleep(time.Second)
 		if len(dialled) > 0 {
 			t.Errorf("during maintenance: %v", <-dialled)
 		}
-		check(t, a.Maintenance.Revive(t.Context()))
-		check(t, next(t, dialled))
-		check(t, a.Maintenance.Drain(t.Context()))
+		must.Succeed(t, a.Maintenance.Revive(t.Context()))
+		must.Succeed(t, next(t, dialled))
+		must.Succeed(t, a.Maintenance.Drain(t.Context()))
 		go dial("guest")
 		time.Sleep(time.Second)
 		stopAll(a)
@@ -210,12 +211,12 @@ func TestStopDuringAStart(t *testing.T) {
 func TestDelayOverARestart(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		c, began := n[0].client().declare("q", nil), time.Now()
-		check(t, c.ExchangeDeclare("x", "x-delayed-message", true, false, false, false, rabbit.Table{"x-delayed-type": "fanout"}))
-		check(t, c.QueueBind("q", "", "x", false, nil))
+		must.Succeed(t, c.ExchangeDeclare("x", "x-delayed-message", true, false, false, false, rabbit.Table{"x-delayed-type": "fanout"}))
+		must.Succeed(t, c.QueueBind("q", "", "x", false, nil))
 		confirm, err := c.PublishWithDeferredConfirm("x", "", false, false, rabbit.Publishing{
 			Body: []byte("1"), DeliveryMode: rabbit.Persistent, Headers: rabbit.Table{"x-delay": 20_000},
 		})
-		check(t, err)
+		must.Succeed(t, err)
 		next(t, confirm.Done())
 		stopAll(n...)
 		startAll(n...)
@@ -232,8 +233,8 @@ func TestDeathsAreCountedOn(t *testing.T) {
 		c := n[0].client().declare("dead", nil).declare("q", rabbit.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
 		for _, count := range []any{int64(2), int16(2), uint8(2)} {
 			deaths := []any{rabbit.Table{"queue": "q", "reason": "rejected", "count": count}}
-			check(t, c.Publish("", "q", false, false, rabbit.Publishing{Headers: rabbit.Table{"x-death": deaths}}))
-			check(t, c.take("q").Reject(false))
+			must.Succeed(t, c.Publish("", "q", false, false, rabbit.Publishing{Headers: rabbit.Table{"x-death": deaths}}))
+			must.Succeed(t, c.take("q").Reject(false))
 			if got := c.take("dead").Headers["x-death"].([]any)[0].(rabbit.Table)["count"]; got != int64(3) {
 				t.Errorf("after a %T of 2 the count is %v", count, got)
 			}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/network/connlimit"
+	"warren/metadata/base/must"
 )
 
 // A port holds as many silent connections as docs/reference/limits.md says, and closes one for each further one.
@@ -17,7 +18,7 @@ func TestPortsHoldSoManySilentConnections(t *testing.T) {
 			for _, step := range []struct{ more, closed int }{{limit, 0}, {3, 3}} {
 				for range step.more {
 					conn, err := n[0].Dial(t.Context(), "tcp", address)
-					check(t, err)
+					must.Succeed(t, err)
 					defer conn.Close()
 					go func() { _, _ = io.Copy(io.Discard, conn); closed.Add(1) }()
 				}

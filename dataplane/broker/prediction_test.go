@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/exchange"
 	"warren/dataplane/exchange/loss"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -55,7 +56,7 @@ func playTopologies(t *testing.T, firstSeed, count uint64) {
 					spared++
 				}
 			}
-			check(t, p.conn.Close())
+			must.Succeed(t, p.conn.Close())
 		}
 		t.Logf("queues with a certain loss: %d, with a possible one that happened: %d, rightly without any: %d", certain, possible, spared)
 		if min(certain, possible, spared) == 0 {
@@ -100,7 +101,7 @@ func (p *randomTopology) build() {
 			args["alternate-exchange"] = p.oneOf(p.exchanges...)
 		}
 		p.log = append(p.log, fmt.Sprint(name, " ", types[name], args))
-		check(p.t, p.ExchangeDeclare(name, types[name], true, false, false, false, args))
+		must.Succeed(p.t, p.ExchangeDeclare(name, types[name], true, false, false, false, args))
 	}
 	for _, name := range p.queues {
 		p.buildQueue(name)
@@ -126,7 +127,7 @@ func (p *randomTopology) build() {
 			to, bind = p.oneOf(p.exchanges...), p.ExchangeBind
 		}
 		p.log = append(p.log, fmt.Sprint(from, " -> ", to, " ", key, args))
-		check(p.t, bind(to, key, from, false, args))
+		must.Succeed(p.t, bind(to, key, from, false, args))
 	}
 }
 
@@ -171,7 +172,7 @@ func (p *randomTopology) publishAmount(queue string, a loss.Amount) {
 		confirm, err := p.PublishWithDeferredConfirm("", queue, false, false, rabbit.Publishing{
 			MessageId: id, Body: make([]byte, size), Headers: rabbit.Table{"colour": p.oneOf("red", "blue")},
 		})
-		check(p.t, err)
+		must.Succeed(p.t, err)
 		if next(p.t, confirm.Done()); confirm.Acked() {
 			p.confirmed[id] = true
 		} else {
@@ -237,11 +238,11 @@ func (p *randomTopology) play(arrivals []loss.Arrival) (tolls map[string]toll, v
 			tolls[name] = toll{least, least + int64(d.Cycle)}
 			return nil
 		})
-		check(p.t, err)
+		must.Succeed(p.t, err)
 		for found := true; found; {
 			var d rabbit.Delivery
 			d, found, err = p.Get(name, true)
-			check(p.t, err)
+			must.Succeed(p.t, err)
 			delete(p.confirmed, d.MessageId)
 		}
 	}

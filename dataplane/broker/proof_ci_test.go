@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"warren/dataplane/base/files/vfs/memfs"
+	"warren/metadata/base/must"
 )
 
 func TestQuietNodeFindsThatItsDiskFails(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		n[0].client().declare("ha", nil).publish("ha", "1")
 		n[0].awaitMirrors("ha", 2)
-		check(t, n[2].disk.MkdirAll("/data/raft"))
+		must.Succeed(t, n[2].disk.MkdirAll("/data/raft"))
 		for _, fault := range []struct {
 			kind memfs.OpKind
 			dir  string

@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/broker/host/alarms"
+	"warren/metadata/base/must"
 )
 
 // refuse has the operations of one kind fail below a directory.
@@ -38,7 +39,7 @@ func TestDiskWithoutInodesOrQuotaRaisesTheAlarm(t *testing.T) {
 func TestLackOfDescriptorsIsNoFaultOfTheDisk(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		n[0].refuse(memfs.OpCreate, "/data", syscall.EMFILE)
-		check(t, n[0].ProbeDisk(t.Context()))
+		must.Succeed(t, n[0].ProbeDisk(t.Context()))
 		n[0].disk.Fault(nil)
 	})
 }

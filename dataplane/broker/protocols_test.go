@@ -21,6 +21,7 @@ import (
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/door/mqtt/mqtttest"
 	"warren/dataplane/door/mqtt/packet"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -40,7 +41,7 @@ func (r ruleTest) try(l login) (speaker, error) { return speakers[r.protocol](r.
 func (r ruleTest) connect() speaker {
 	r.Helper()
 	s, err := r.try(app)
-	check(r.T, err)
+	must.Succeed(r.T, err)
 	return s
 }
 
@@ -75,17 +76,17 @@ var tokenKey = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 func writeTokenKey(t *testing.T) (path string) {
 	path = filepath.Join(t.TempDir(), "key.pem")
 	public, err := x509.MarshalPKIXPublicKey(tokenKey.Public())
-	check(t, errors.Join(err, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}), 0o600)))
+	must.Succeed(t, errors.Join(err, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}), 0o600)))
 	return path
 }
 
 func (r ruleTest) token(life time.Duration) string {
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: tokenKey}, nil)
-	check(r.T, err)
+	must.Succeed(r.T, err)
 	token, err := jwt.Signed(signer).Claims(map[string]any{
 		"aud": "rabbitmq", "sub": "visitor", "exp": time.Now().Add(life).Unix(), "scope": "rabbitmq.read:*/*/* rabbitmq.write:*/*",
 	}).Serialize()
-	check(r.T, err)
+	must.Succeed(r.T, err)
 	return token
 }
 
@@ -102,7 +103,7 @@ func (r ruleTest) either(usual, mqtt string) string {
 // provide declares a queue that the protocol can send to and consume from, and returns its name.
 func (r ruleTest) provide(name string, args rabbit.Table) string {
 	queue := r.either(name, mqttQueue(name))
-	check(r.T, r.client().declare(queue, args).QueueBind(queue, name, "amq.topic", false, nil))
+	must.Succeed(r.T, r.client().declare(queue, args).QueueBind(queue, name, "amq.topic", false, nil))
 	return queue
 }
 
@@ -126,9 +127,9 @@ var rules = []struct {
 		pool, body := r.Alarms.Pools.Incoming, string(slowclients.Body(300<<10))
 		pool.Add(pool.Limit()) // as by others who have sent half a message
 		s := r.connect()
-		check(r.T, s.send(letter{key: r.q, body: body}))
+		must.Succeed(r.T, s.send(letter{key: r.q, body: body}))
 		r.withoutSpool()
-		check(r.T, s.send(letter{key: r.q, body: body}))
+		must.Succeed(r.T, s.send(letter{key: r.q, body: body}))
 		pool.Release(pool.Limit())
 		for range 2 {
 			if got := r.client().take(r.q).Body; string(got) != body {
@@ -147,7 +148,7 @@ var rules = []struct {
 			r.Error("there is no alarm")
 		}
 		r.memory.Store(0)
-		check(r.T, <-sent)
+		must.Succeed(r.T, <-sent)
 	}},
 	{"logins", "", func(r ruleTest) {
 		r.do(&state.AddVhost{Name: "other"})
@@ -171,12 +172,12 @@ var rules = []struct {
 		r.fails(r.connect().send(letter{exchange: "amq.topic", key: "b"}), "access to topic 'b'")
 		r.fails(r.connect().subscribe("b"), "access to topic 'b'")
 		s := r.connect()
-		check(r.T, errors.Join(s.subscribe("a"), s.send(letter{exchange: "amq.topic", key: "a", body: "x"})))
+		must.Succeed(r.T, errors.Join(s.subscribe("a"), s.send(letter{exchange: "amq.topic", key: "a", body: "x"})))
 		r.gets(s, "x")
 	}},
 	{"a right is taken away", "", func(r ruleTest) {
 		s := r.connect()
-		check(r.T, s.consume(r.q))
+		must.Succeed(r.T, s.consume(r.q))
 		r.permit(".*", ".*", "^$")
 		r.fails(s.ended(), "ACCESS_REFUSED")
 	}},
@@ -194,7 +195,7 @@ var rules = []struct {
 			r.fails(r.connect().send(letter{key: r.q, expiration: "soon"}), "invalid expiration 'soon'")
 		}
 		s := r.connect()
-		check(r.T, errors.Join(s.send(letter{key: r.q, body: "brief", expiration: "500"}), s.send(letter{key: r.q, body: "x", user: "app"})))
+		must.Succeed(r.T, errors.Join(s.send(letter{key: r.q, body: "brief", expiration: "500"}), s.send(letter{key: r.q, body: "x", user: "app"})))
 		time.Sleep(time.Second)
 		r.client().empties(r.q, "x")
 	}},
@@ -233,13 +234,13 @@ var rules = []struct {
 	}},
 	{"consumers of a channel", "consumer_max_per_channel = 1", func(r ruleTest) {
 		s := r.connect()
-		check(r.T, s.consume(r.q))
+		must.Succeed(r.T, s.consume(r.q))
 		r.fails(s.subscribe("a"), "reached maximum (1) of consumers")
 	}},
 	{"default prefetch and consumer timeout", "warren.default_prefetch.count = 1\nmqtt.prefetch = 1\nconsumer_timeout = 20000", func(r ruleTest) {
 		r.client().publish(r.q, "1", "2")
 		s := r.connect()
-		check(r.T, s.consume(r.q))
+		must.Succeed(r.T, s.consume(r.q))
 		r.gets(s, "1")
 		_, err := s.receive()
 		r.fails(err, "delivery acknowledgement on channel 1 timed out")
@@ -253,7 +254,7 @@ var rules = []struct {
 		until(r.T, "there is an alarm", func() bool { return r.Alarms.All() != 0 })
 		time.Sleep(time.Second)
 		go func() { sent <- writer.send(r.toQ()) }()
-		check(r.T, reader.consume(r.q))
+		must.Succeed(r.T, reader.consume(r.q))
 		r.gets(reader, "before")
 		time.Sleep(10 * time.Second)
 		blocked := func(c clients.Client) bool { return c.Connection.State == "blocked" }
@@ -261,7 +262,7 @@ var rules = []struct {
 			r.Fatal("the publisher is not blocked")
 		}
 		r.memory.Store(0)
-		check(r.T, next(r.T, sent))
+		must.Succeed(r.T, next(r.T, sent))
 		r.gets(reader, "x")
 	}},
 	{"quotas", "", obeysQuota},
@@ -269,7 +270,7 @@ var rules = []struct {
 	{"pauses", "", obeysPause},
 	{"listed, counted and closed", "", func(r ruleTest) {
 		s := r.connect()
-		check(r.T, errors.Join(s.send(r.toQ()), s.consume(r.q)))
+		must.Succeed(r.T, errors.Join(s.send(r.toQ()), s.consume(r.q)))
 		r.gets(s, "x")
 		if !slices.ContainsFunc(r.Clients.Server().Clients(), func(c clients.Client) bool {
 			return c.Connection.User == "app" && info.ProtocolLabel(c.Connection.Protocol) == r.protocol &&
@@ -293,21 +294,21 @@ var rules = []struct {
 	}},
 	{"a token expires", withTokens, func(r ruleTest) {
 		s, err := r.try(login{"", r.token(time.Minute), "/"})
-		check(r.T, err)
-		check(r.T, s.consume(r.q))
+		must.Succeed(r.T, err)
+		must.Succeed(r.T, s.consume(r.q))
 		r.fails(s.ended(), "the access token has expired")
 	}},
 	{"maintenance", "", func(r ruleTest) {
 		s := r.connect()
-		check(r.T, r.Maintenance.Drain(r.Context()))
+		must.Succeed(r.T, r.Maintenance.Drain(r.Context()))
 		r.fails(s.ended(), "maintenance")
 		r.keepsOut(app)
-		check(r.T, r.Maintenance.Revive(r.Context()))
+		must.Succeed(r.T, r.Maintenance.Revive(r.Context()))
 		until(r.T, "the node serves", r.Serving)
 		s = r.connect()
 		r.Clients.Server().Suspend()
 		r.keepsOut(app)
-		check(r.T, errors.Join(s.send(r.toQ()), r.ResumeListeners()))
+		must.Succeed(r.T, errors.Join(s.send(r.toQ()), r.ResumeListeners()))
 		r.connect()
 	}},
 	{"the gate", "", func(r ruleTest) {
@@ -320,7 +321,7 @@ var rules = []struct {
 		r.keepsOut(app)
 		r.adopt(parameter.Adoption{Here: true, Phase: parameter.Settled, Withheld: []string{r.q}})
 		s = r.connect()
-		check(r.T, s.consume(r.q))
+		must.Succeed(r.T, s.consume(r.q))
 		if body, err := s.receive(); !errors.Is(err, errNothing) {
 			r.Errorf("a withheld queue gives %q, %v", body, err)
 		}

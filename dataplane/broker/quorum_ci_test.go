@@ -8,6 +8,8 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 // Of three members on five nodes, two go away. Nothing is confirmed until a majority is back, and the loss of the last one's disk costs
@@ -23,7 +25,7 @@ func TestQuorumQueueWithoutAMajority(t *testing.T) {
 		stopAll(n[2])
 		c.publish("q", "on two")
 		stopAll(n[1])
-		check(t, c.take("q").Ack(false))
+		must.Succeed(t, c.take("q").Ack(false))
 		early := c.send("q", "early")
 		waits(t, early)
 		stopAll(n[0])
@@ -63,15 +65,15 @@ func TestDelayedMessagesWaitForTheirTargets(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("full", rabbit.Table{"x-max-length": 2, "x-overflow": "reject-publish"}).declare("fine", nil)
 		n[2].client().declare("down", nil).declare("paused", quorumArgs(rabbit.Table{"x-quorum-initial-group-size": 1}))
-		check(t, c.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, rabbit.Table{"x-delayed-type": "direct"}))
+		must.Succeed(t, c.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, rabbit.Table{"x-delayed-type": "direct"}))
 		counts := map[string]int{"down": 600, "paused": 600, "full": 10, "fine": 3}
 		for name := range counts {
-			check(t, c.QueueBind(name, name, "later", false, nil))
+			must.Succeed(t, c.QueueBind(name, name, "later", false, nil))
 		}
 		stopAll(n[2])
 		for _, name := range []string{"down", "paused", "full", "fine"} {
 			for _, body := range numbered(counts[name]) {
-				check(t, c.Publish("later", name, false, false, rabbit.Publishing{Body: []byte(body), Headers: rabbit.Table{"x-delay": 100}}))
+				must.Succeed(t, c.Publish("later", name, false, false, rabbit.Publishing{Body: []byte(body), Headers: rabbit.Table{"x-delay": 100}}))
 			}
 		}
 		c.empties("fine", numbered(3)...)
@@ -81,7 +83,7 @@ func TestDelayedMessagesWaitForTheirTargets(t *testing.T) {
 			deliveries, seen := c.consume(name), map[string]bool{}
 			for range counts[name] {
 				d := next(t, deliveries)
-				check(t, d.Ack(false))
+				must.Succeed(t, d.Ack(false))
 				if seen[string(d.Body)] {
 					t.Fatalf("%s got %s twice", name, d.Body)
 				}

@@ -8,6 +8,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -49,11 +50,11 @@ func TestQuorumQueueKeepsEverythingOverARestart(t *testing.T) {
 		c := n[0].client().declare("q", quorumArgs(rabbit.Table{"x-delivery-limit": 9}))
 		for _, body := range numbered(3) {
 			confirm, err := c.PublishWithDeferredConfirm("", "q", false, false, rabbit.Publishing{Body: []byte(body), DeliveryMode: rabbit.Transient})
-			check(t, err)
+			must.Succeed(t, err)
 			acked(t, confirm)
 		}
 		for range 4 {
-			check(t, c.take("q").Reject(true))
+			must.Succeed(t, c.take("q").Reject(true))
 		}
 		time.Sleep(time.Second)
 		stopAll(n...)
@@ -63,7 +64,7 @@ func TestQuorumQueueKeepsEverythingOverARestart(t *testing.T) {
 		if got := d.Headers["x-delivery-count"]; got != int64(4) {
 			t.Errorf("x-delivery-count after the restart is %v, want 4", got)
 		}
-		check(t, d.Ack(false))
+		must.Succeed(t, d.Ack(false))
 		c.empties("q", "1", "2")
 	})
 }
@@ -83,13 +84,13 @@ func TestRequeueOrderOfQuorumQueues(t *testing.T) {
 			if _, has := d.Headers["x-delivery-count"]; has {
 				t.Errorf("%s: a first delivery has the headers %v", name, d.Headers)
 			}
-			check(t, d.Nack(false, true))
+			must.Succeed(t, d.Nack(false, true))
 			c.publish(name, "later")
 			c.empties(name, tc.first, map[string]string{"good": "poison", "poison": "good"}[tc.first], "later")
 
 			c.publish(name, "held", "next")
 			c.take(name)
-			check(t, c.Close()) // what a channel leaves behind keeps its place
+			must.Succeed(t, c.Close()) // what a channel leaves behind keeps its place
 			n[0].client().empties(name, "held", "next")
 		}
 	})
@@ -103,7 +104,7 @@ func TestAtLeastOnceDeadLetters(t *testing.T) {
 		}))
 		c.publish("q", numbered(20)...)
 		for range 20 {
-			check(t, c.take("q").Reject(false))
+			must.Succeed(t, c.take("q").Reject(false))
 		}
 		time.Sleep(3 * time.Second) // there is no target yet
 		confirm := c.send("q", "too many")
@@ -120,7 +121,7 @@ func TestAtLeastOnceDeadLetters(t *testing.T) {
 		var got []string
 		for range 20 {
 			d := c.take("ha.dead")
-			check(t, d.Ack(false))
+			must.Succeed(t, d.Ack(false))
 			got = append(got, string(d.Body))
 			if d.Headers["x-first-death-reason"] != "rejected" {
 				t.Errorf("headers %v", d.Headers)
@@ -148,7 +149,7 @@ func TestDefaultQueueType(t *testing.T) {
 		c := n[0].client().declare("by node", nil).declare("by node", quorumArgs(nil)).declare("by node", rabbit.Table{"x-queue-type": "classic"})
 		is("by node", state.Quorum)
 		_, err := c.QueueDeclare("transient", false, false, false, false, nil)
-		check(t, err)
+		must.Succeed(t, err)
 		is("transient", state.Classic)
 		n[0].do(&state.PutVhost{Name: "/", DefaultQueueType: "classic"})
 		c.declare("older", nil)

@@ -5,6 +5,8 @@ package broker
 import (
 	"testing"
 	"time"
+
+	"warren/metadata/base/must"
 )
 
 // A node that has missed a deletion must not take the declaration for a repeat.
@@ -14,10 +16,10 @@ func TestRedeclaringSeesAnEarlierDeletion(t *testing.T) {
 			other, behind := without(n, m)[0], m.client()
 			behind.declareAll()
 			heal := m.cutOff()
-			check(t, other.client().ExchangeDelete("x", false, false))
+			must.Succeed(t, other.client().ExchangeDelete("x", false, false))
 			time.AfterFunc(100*time.Millisecond, heal)
 			if behind.ExchangeDeclare("x", "topic", true, false, false, false, nil) == nil { // the node may have paused
-				check(t, other.client().ExchangeDeclarePassive("x", "topic", true, false, false, false, nil))
+				must.Succeed(t, other.client().ExchangeDeclarePassive("x", "topic", true, false, false, false, nil))
 			}
 			time.Sleep(time.Minute)
 		}

@@ -3,12 +3,14 @@ package broker
 import (
 	"errors"
 	"testing"
+
+	"warren/metadata/base/must"
 )
 
 func (c *client) declareAll() {
 	c.t.Helper()
 	c.declare("ha", nil)
-	check(c.t, errors.Join(c.ExchangeDeclare("x", "topic", true, false, false, false, nil), c.QueueBind("ha", "k", "x", false, nil)))
+	must.Succeed(c.t, errors.Join(c.ExchangeDeclare("x", "topic", true, false, false, false, nil), c.QueueBind("ha", "k", "x", false, nil)))
 }
 
 // RabbitMQ takes every exclusive queue for transient, so the flag never differs.
@@ -17,7 +19,7 @@ func TestRedeclaringAnExclusiveQueueIgnoresDurable(t *testing.T) {
 		owner := n[0].client()
 		for _, durable := range []bool{false, true} {
 			_, err := owner.QueueDeclare("own", durable, false, true, false, nil)
-			check(t, err)
+			must.Succeed(t, err)
 		}
 	})
 }

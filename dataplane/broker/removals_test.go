@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/broker/clients/session"
 	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/mirror/snapshot"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -59,7 +60,7 @@ func TestPurgesAndDeletionsAreRecordedWithUserAndCount(t *testing.T) {
 		c := n[1].client()
 		for _, queue := range []string{"empty", "q"} {
 			_, err := c.QueuePurge(queue, false)
-			check(t, err)
+			must.Succeed(t, err)
 		}
 		h.gets("queue 'q' was purged of 3 messages by user guest")
 		if log.count(`msg="queue purged"`) != 1 || log.count(`queue=q messages=3 by="user guest`) != 1 {
@@ -68,10 +69,10 @@ func TestPurgesAndDeletionsAreRecordedWithUserAndCount(t *testing.T) {
 
 		c.publish("q", "held", "ready")
 		_, _, err := c.Get("q", false)
-		check(t, err)
+		must.Succeed(t, err)
 		for _, queue := range []string{"empty", "q", "q"} {
 			_, err := c.QueueDelete(queue, false, false, false)
-			check(t, err)
+			must.Succeed(t, err)
 		}
 		h.gets("queue 'q' was deleted with 2 messages by user guest")
 
@@ -79,7 +80,7 @@ func TestPurgesAndDeletionsAreRecordedWithUserAndCount(t *testing.T) {
 		stopAll(n[2])
 		until(t, "the queue is down", func() bool { return n[1].queue("down").Status == state.QueueDown })
 		_, err = c.QueueDelete("down", false, false, false)
-		check(t, err)
+		must.Succeed(t, err)
 		h.gets("queue 'down' was deleted with an unknown number of messages by user guest")
 	})
 }
@@ -91,7 +92,7 @@ func TestDeletionOfAVirtualHostIsRecorded(t *testing.T) {
 		}
 		stopAll(n[2])
 		until(t, "the queue is down", func() bool { return n[0].queue("down").Status == state.QueueDown })
-		check(t, n[0].DeleteVHost(t.Context(), &state.DeleteVhost{Name: "/"}, removals.Tool("a tool")))
+		must.Succeed(t, n[0].DeleteVHost(t.Context(), &state.DeleteVhost{Name: "/"}, removals.Tool("a tool")))
 		h.gets("virtual host '/' was deleted with at least 4 messages by a tool")
 	})
 }
@@ -101,20 +102,20 @@ func TestQueuesThatEndByTheirOwnRulesAreRecorded(t *testing.T) {
 		c := n[0].client()
 		for _, queue := range []string{"own", "empty"} {
 			_, err := c.QueueDeclare(queue, false, false, true, false, nil)
-			check(t, err)
+			must.Succeed(t, err)
 		}
 		c.publish("own", "a", "b")
-		check(t, c.conn.Close())
+		must.Succeed(t, c.conn.Close())
 		h.gets("queue 'own' was deleted with 2 messages by user guest", "exclusive")
 
 		c = n[0].client()
 		_, err := c.QueueDeclare("auto", false, true, false, false, nil)
-		check(t, err)
+		must.Succeed(t, err)
 		c.publish("auto", "a", "b", "c")
 		deliveries, err := c.Consume("auto", "tag", false, false, false, false, nil)
-		check(t, err)
+		must.Succeed(t, err)
 		next(t, deliveries)
-		check(t, c.Cancel("tag", false))
+		must.Succeed(t, c.Cancel("tag", false))
 		h.gets("queue 'auto' was deleted with 3 messages by the broker", "auto-delete")
 
 		n[0].device(hello{id: "d", resume: true, expiry: 600}).on("a", 1).leave()
@@ -128,16 +129,16 @@ func TestDelayedMessagesAreRecordedWithTheirExchange(t *testing.T) {
 	withRemovalHistory(t, 1, func(t *testing.T, n []*member, h removalHistory, _ *recordedLog) {
 		c := n[0].client()
 		fill := func() {
-			check(t, c.ExchangeDeclare("x", state.DelayedExchange, true, true, false, false, rabbit.Table{"x-delayed-type": "direct"}))
-			check(t, c.ExchangeBind("amq.fanout", "", "x", false, nil))
-			check(t, c.Publish("x", "", false, false, rabbit.Publishing{Headers: rabbit.Table{"x-delay": 3600_000}}))
+			must.Succeed(t, c.ExchangeDeclare("x", state.DelayedExchange, true, true, false, false, rabbit.Table{"x-delayed-type": "direct"}))
+			must.Succeed(t, c.ExchangeBind("amq.fanout", "", "x", false, nil))
+			must.Succeed(t, c.Publish("x", "", false, false, rabbit.Publishing{Headers: rabbit.Table{"x-delay": 3600_000}}))
 			h.getsNothing()
 		}
 		fill()
-		check(t, c.ExchangeDelete("x", false, false))
+		must.Succeed(t, c.ExchangeDelete("x", false, false))
 		h.gets("queue 'amq.delayed.x' was deleted with 1 message by user guest")
 		fill()
-		check(t, c.ExchangeUnbind("amq.fanout", "", "x", false, nil))
+		must.Succeed(t, c.ExchangeUnbind("amq.fanout", "", "x", false, nil))
 		h.gets("queue 'amq.delayed.x' was deleted with 1 message by the broker")
 	})
 }
@@ -147,9 +148,9 @@ func TestProtectedQueueRefusesPurges(t *testing.T) {
 		n[0].client().declare("q", nil).publish("q", "a", "b")
 		n[0].do(&state.Protect{Vhost: "/", Queue: "q", On: true})
 		sessions, err := n[0].Sessions()
-		check(t, err)
+		must.Succeed(t, err)
 		backups, err := n[0].Backups()
-		check(t, err)
+		must.Succeed(t, err)
 		replace := snapshot.RestoreRequest{Address: snapshot.Address{Session: 1}, Step: snapshot.StepReplace, Queue: n[0].queue("q").ID}
 
 		_, err = n[0].client().QueuePurge("q", false)
@@ -162,7 +163,7 @@ func TestProtectedQueueRefusesPurges(t *testing.T) {
 
 		n[0].do(&state.Protect{Vhost: "/", Queue: "q"})
 		_, err = backups.Restore(t.Context(), replace)
-		check(t, err)
+		must.Succeed(t, err)
 		h.gets("queue 'q' was purged of 2 messages by a restore of a backup")
 	})
 }

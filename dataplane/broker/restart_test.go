@@ -3,13 +3,14 @@ package broker
 import (
 	"testing"
 
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
 func TestRestartEndsMaintenance(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		a := n[0]
-		drain := func() { check(t, a.Maintenance.Drain(t.Context())) }
+		drain := func() { must.Succeed(t, a.Maintenance.Drain(t.Context())) }
 		// restart says whether the node is in maintenance afterwards.
 		restart := func() bool {
 			stopAll(a)
@@ -22,7 +23,7 @@ func TestRestartEndsMaintenance(t *testing.T) {
 		if restart() {
 			t.Fatal("a restart did not end the maintenance")
 		}
-		check(t, a.Maintenance.Revive(t.Context()))
+		must.Succeed(t, a.Maintenance.Revive(t.Context()))
 		a.client().declare("q", nil)
 
 		drain()
@@ -40,13 +41,13 @@ func TestRestartEndsMaintenance(t *testing.T) {
 		}
 		a.config.KeepMaintenance = false
 
-		check(t, a.Maintenance.MarkRetiring())
+		must.Succeed(t, a.Maintenance.MarkRetiring())
 		for range 2 {
 			if !restart() {
 				t.Fatal("a node that is being retired came back into service")
 			}
 		}
-		check(t, a.Maintenance.Revive(t.Context()))
+		must.Succeed(t, a.Maintenance.Revive(t.Context()))
 		drain()
 		if restart() {
 			t.Fatal("revive did not call the retirement off")

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 func TestRetriesKeepTheirTimes(t *testing.T) {
@@ -19,7 +21,7 @@ func TestRetriesKeepTheirTimes(t *testing.T) {
 			in := n[2].client().consume("jobs")
 			d := next(t, in)
 			for i, event := range []func(){
-				func() { check(t, n[0].Masters.Transfer(t.Context(), n[0].queue("jobs"), "rabbit@b")) },
+				func() { must.Succeed(t, n[0].Masters.Transfer(t.Context(), n[0].queue("jobs"), "rabbit@b")) },
 				func() {
 					time.Sleep(time.Second)
 					heal := n[1].cutOff()
@@ -34,11 +36,11 @@ func TestRetriesKeepTheirTimes(t *testing.T) {
 				},
 			} {
 				due := time.Now().Add(time.Minute << i)
-				check(t, d.Nack(false, true))
+				must.Succeed(t, d.Nack(false, true))
 				event()
 				d = comesAt(t, in, due, int64(i+1))
 			}
-			check(t, d.Nack(false, true))
+			must.Succeed(t, d.Nack(false, true))
 			if got := n[2].client().take("failed").Headers["x-first-death-reason"]; got != "delivery_limit" {
 				t.Errorf("the message of a %s queue has died as %v", kind, got)
 			}
@@ -52,7 +54,7 @@ func TestRepublishedTaskIsNoCycle(t *testing.T) {
 		c := n[0].client().declare("work", nil).declare("long", delayStep("short")).declare("short", delayStep("work"))
 		var headers rabbit.Table
 		for round := range int64(3) {
-			check(t, c.Publish("", "long", false, false, rabbit.Publishing{Headers: headers}))
+			must.Succeed(t, c.Publish("", "long", false, false, rabbit.Publishing{Headers: headers}))
 			headers = c.take("work").Headers
 			count := headers["x-death"].([]any)[0].(rabbit.Table)["count"]
 			if headers["x-first-death-queue"] != "long" || headers["x-last-death-queue"] != "short" || count != round+1 {

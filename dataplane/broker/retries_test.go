@@ -8,6 +8,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/base/info"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -28,7 +29,7 @@ func (m *member) delayed(queue string) (f info.Figures) {
 		f = got
 		return nil
 	})
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	return f
 }
 
@@ -52,17 +53,17 @@ func TestRetryTypesInEachProtocol(t *testing.T) {
 			return func(q string) {
 				c := m.linkClient()
 				r := c.from("/queues/"+q, manualCredit)
-				check(t, r.IssueCredit(1))
-				check(t, r.ModifyMessage(c.ctx(), c.gets(r, "job"), &azure.ModifyMessageOptions{DeliveryFailed: failed}))
+				must.Succeed(t, r.IssueCredit(1))
+				must.Succeed(t, r.ModifyMessage(c.ctx(), c.gets(r, "job"), &azure.ModifyMessageOptions{DeliveryFailed: failed}))
 			}
 		}
 		for name, way := range map[string]struct {
 			kind     string
 			giveBack func(queue string)
 		}{
-			"nack":     {"returned", func(q string) { check(t, m.client().take(q).Nack(false, true)) }},
-			"reject":   {"failed", func(q string) { check(t, m.client().take(q).Reject(true)) }},
-			"close":    {"failed", func(q string) { c := m.client(); c.take(q); check(t, c.Channel.Close()) }},
+			"nack":     {"returned", func(q string) { must.Succeed(t, m.client().take(q).Nack(false, true)) }},
+			"reject":   {"failed", func(q string) { must.Succeed(t, m.client().take(q).Reject(true)) }},
+			"close":    {"failed", func(q string) { c := m.client(); c.take(q); must.Succeed(t, c.Channel.Close()) }},
 			"modified": {"returned", overLink(false)},
 			"failure":  {"failed", overLink(true)},
 			"stomp": {"returned", func(q string) {
@@ -89,7 +90,7 @@ func TestDrainCostsNoRetry(t *testing.T) {
 		n[1].client().take("q")
 		link := n[1].linkClient()
 		link.gets(link.from("/queues/q", azure.ReceiverOptions{}), "job")
-		check(t, n[1].Maintenance.Drain(t.Context()))
+		must.Succeed(t, n[1].Maintenance.Drain(t.Context()))
 		in := c.consume("q")
 		comesAt(t, in, time.Now(), 0)
 		comesAt(t, in, time.Now(), 0)
@@ -103,10 +104,10 @@ func TestDrainTakesNoLastAttemptOfAQuorumQueue(t *testing.T) {
 		n[1].client().take("q")
 		link := n[1].linkClient()
 		link.gets(link.from("/queues/q", azure.ReceiverOptions{}), "job")
-		check(t, n[1].Maintenance.Drain(t.Context()))
+		must.Succeed(t, n[1].Maintenance.Drain(t.Context()))
 		in := c.consume("q")
-		check(t, next(t, in).Reject(true))
-		check(t, next(t, in).Reject(true))
+		must.Succeed(t, next(t, in).Reject(true))
+		must.Succeed(t, next(t, in).Reject(true))
 		c.publish("q", "later")
 		if d := next(t, in); string(d.Body) != "later" {
 			t.Errorf("%s has outlasted an attempt that failed", d.Body)

@@ -9,6 +9,7 @@ import (
 	"warren/dataplane/broker/bridge/federation"
 	"warren/dataplane/broker/bridge/shovel"
 	"warren/dataplane/door"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -22,7 +23,7 @@ func (m *member) permit(pattern string) {
 func (m *member) app() *client {
 	m.t.Helper()
 	c, err := m.logIn("app", "/")
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	return c
 }
 
@@ -45,7 +46,7 @@ func TestConsumerEndsWithItsPermission(t *testing.T) {
 		asker, looker := n[1].app(), n[1].app()
 		askerEnds := asker.NotifyClose(make(chan *rabbit.Error, 1))
 		_, err := asker.Consume("amq.rabbitmq.reply-to", "", true, false, false, false, nil)
-		check(t, err)
+		must.Succeed(t, err)
 		n[0].do(&state.ClearPermission{User: "app", Vhost: "/"})
 		fails(t, next(t, keeperEnds), "ACCESS_REFUSED")
 		fails(t, next(t, askerEnds), "access to vhost '/' refused")
@@ -60,11 +61,11 @@ func TestOwnQueuesAreGuardedByTheirExchange(t *testing.T) {
 	}
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		guest := n[0].client()
-		check(t, guest.ExchangeDeclare("billing", state.DelayedExchange, true, false, false, false, rabbit.Table{"x-delayed-type": "fanout"}))
-		check(t, guest.ExchangeDeclare("billing2", state.HistoryExchange, true, false, false, false, nil))
+		must.Succeed(t, guest.ExchangeDeclare("billing", state.DelayedExchange, true, false, false, false, rabbit.Table{"x-delayed-type": "fanout"}))
+		must.Succeed(t, guest.ExchangeDeclare("billing2", state.HistoryExchange, true, false, false, false, nil))
 		buffers := []string{shovel.BufferPrefix + "s -> (local):/", federation.BufferPrefix + "x -> site"}
 		for _, name := range buffers {
-			check(t, guest.declare(name, nil).QueueBind(name, "", "billing", false, nil))
+			must.Succeed(t, guest.declare(name, nil).QueueBind(name, "", "billing", false, nil))
 		}
 		for _, queue := range append(buffers, state.HoldingQueue("billing"), state.HistoryQueue("billing2")) {
 			n[0].permit(`^(amq\.|shovel|federation)`)
@@ -76,7 +77,7 @@ func TestOwnQueuesAreGuardedByTheirExchange(t *testing.T) {
 			fails(t, err, "access to exchange 'billing")
 			n[0].permit(`^(amq\.|shovel|federation|billing)`)
 			_, err = n[0].app().QueuePurge(queue, false)
-			check(t, err)
+			must.Succeed(t, err)
 		}
 	})
 }
@@ -89,10 +90,10 @@ func TestBufferIsGuardedByFormerAndLaterSources(t *testing.T) {
 		early.consume(buffer)
 		ends := early.NotifyClose(make(chan *rabbit.Error, 1))
 		guest := n[0].client()
-		check(t, guest.ExchangeDeclare("billing", "fanout", true, false, false, false, nil))
-		check(t, guest.QueueBind(buffer, "", "billing", false, nil))
+		must.Succeed(t, guest.ExchangeDeclare("billing", "fanout", true, false, false, false, nil))
+		must.Succeed(t, guest.QueueBind(buffer, "", "billing", false, nil))
 		fails(t, next(t, ends), "read access to exchange 'billing'")
-		check(t, guest.ExchangeDelete("billing", false, false))
+		must.Succeed(t, guest.ExchangeDelete("billing", false, false))
 		_, _, err := n[1].app().Get(buffer, true)
 		fails(t, err, "read access to exchange 'billing'")
 	})
@@ -101,29 +102,29 @@ func TestBufferIsGuardedByFormerAndLaterSources(t *testing.T) {
 func TestBufferTakesMessagesOnlyByTheRightsOfItsSource(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		guest := n[0].client().declare("plain", nil)
-		check(t, guest.ExchangeDeclare("billing", "fanout", true, false, false, false, nil))
+		must.Succeed(t, guest.ExchangeDeclare("billing", "fanout", true, false, false, false, nil))
 		for _, buffer := range []string{shovel.BufferPrefix + "s -> (local):/", federation.BufferPrefix + "x -> site"} {
-			check(t, guest.declare(buffer, nil).QueueBind(buffer, "", "billing", false, nil))
+			must.Succeed(t, guest.declare(buffer, nil).QueueBind(buffer, "", "billing", false, nil))
 			n[0].permit(`^(amq\.|shovel|federation|plain|dying)`)
 			app := n[0].app()
 			ends := app.NotifyClose(make(chan *rabbit.Error, 1))
-			check(t, app.Publish("", buffer, false, false, rabbit.Publishing{Body: []byte("by name")}))
+			must.Succeed(t, app.Publish("", buffer, false, false, rabbit.Publishing{Body: []byte("by name")}))
 			fails(t, next(t, ends), "write access to exchange 'billing'")
 
 			watcher := n[0].client()
 			plain := watcher.consume("plain")
 			for _, header := range []string{"CC", "BCC"} { // also of those who may: a shovel passes the header on
 				copied := rabbit.Publishing{Body: []byte(header), Headers: rabbit.Table{header: []any{buffer}}}
-				check(t, guest.Publish("", "plain", false, false, copied))
-				check(t, next(t, plain).Ack(false))
+				must.Succeed(t, guest.Publish("", "plain", false, false, copied))
+				must.Succeed(t, next(t, plain).Ack(false))
 			}
 			dying := "dying " + buffer
-			check(t, guest.declare(dying, rabbit.Table{"x-message-ttl": int32(0), "x-dead-letter-exchange": ""}).
+			must.Succeed(t, guest.declare(dying, rabbit.Table{"x-message-ttl": int32(0), "x-dead-letter-exchange": ""}).
 				QueueBind(dying, buffer, "amq.direct", false, nil))
 			letter := rabbit.Publishing{Body: []byte("dead"), Headers: rabbit.Table{"CC": []any{"plain"}}}
-			check(t, guest.Publish("amq.direct", buffer, false, false, letter))
-			check(t, next(t, plain).Ack(false))
-			check(t, watcher.Close())
+			must.Succeed(t, guest.Publish("amq.direct", buffer, false, false, letter))
+			must.Succeed(t, next(t, plain).Ack(false))
+			must.Succeed(t, watcher.Close())
 
 			n[0].permit(`^(amq\.|billing)`)
 			n[0].app().publish(buffer, "allowed")
@@ -139,16 +140,16 @@ func TestImpersonatorEndsWithItsTag(t *testing.T) {
 		app := n[0].app().declare("q", nil)
 		ends := app.NotifyClose(make(chan *rabbit.Error, 1))
 		asGuest := rabbit.Publishing{UserId: "guest", Body: []byte("m")}
-		check(t, app.Publish("", "q", false, false, asGuest))
+		must.Succeed(t, app.Publish("", "q", false, false, asGuest))
 		next(t, n[0].client().consume("q"))
 		open, err := n[0].app().conn.Channel()
-		check(t, err)
-		check(t, open.Tx())
-		check(t, open.Publish("", "q", false, false, asGuest))
-		check(t, open.Qos(0, 0, false)) // answered when the message has joined the transaction
+		must.Succeed(t, err)
+		must.Succeed(t, open.Tx())
+		must.Succeed(t, open.Publish("", "q", false, false, asGuest))
+		must.Succeed(t, open.Qos(0, 0, false)) // answered when the message has joined the transaction
 		n[0].do(&state.SetUserTags{Name: "app"})
 		fails(t, open.TxCommit(), "has lost the tag impersonator")
-		check(t, app.Publish("", "q", false, false, asGuest))
+		must.Succeed(t, app.Publish("", "q", false, false, asGuest))
 		fails(t, next(t, ends), "user_id property set to 'guest'")
 	})
 }

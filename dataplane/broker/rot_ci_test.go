@@ -9,6 +9,8 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 func TestStreamReadersGetPastDamage(t *testing.T) {
@@ -99,7 +101,7 @@ func TestQueuesSurviveAStartWithDamageInAllCopies(t *testing.T) {
 					}
 					if emptied { // the last to return cannot continue the queue
 						startAll(n[:2]...)
-						check(t, n[2].disk.RemoveAll("/data/queues"))
+						must.Succeed(t, n[2].disk.RemoveAll("/data/queues"))
 						startAll(n[2])
 					} else {
 						startAll(n...)

@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/base/info"
 	"warren/dataplane/stream"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -46,7 +47,7 @@ func (m *member) rot(message int) {
 		}
 		content, _ := vfs.ReadFile(m.disk, paths[0]) // a directory has none
 		if at := bytes.Index(content, []byte(traceable(message))); at >= 0 {
-			check(m.t, m.disk.FlipBit(paths[0], int64(at), 0))
+			must.Succeed(m.t, m.disk.FlipBit(paths[0], int64(at), 0))
 			found = true
 		}
 	}
@@ -80,7 +81,7 @@ func TestPeekGetsPastDamage(t *testing.T) {
 			storeOnDisk(n, n[0].client().declare("s", streamArgs(nil)), "s", 5)
 			byRole(n, "s")[0].rot(1)
 			page, err := n[0].Masters.Peek(t.Context(), n[0].queue("s"), 0, len(want), 100)
-			check(t, err)
+			must.Succeed(t, err)
 			got := ""
 			for _, m := range page {
 				got += strings.Trim(string(m.Body), "<mesag >")
@@ -112,7 +113,7 @@ func TestStreamSurvivesDamageInAllCopiesAtOnce(t *testing.T) {
 				}
 				for _, m := range n {
 					r, err := currentInc{m.Node}.queues().ReadStream(t.Context(), m.queue("s").ID, stream.Start{Kind: stream.AtOffset}, nil)
-					check(t, err)
+					must.Succeed(t, err)
 					ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 					defer cancel()
 					direct.Go(func() { _, _ = r.Read(ctx, 1) }) // they only meet the damage
@@ -154,15 +155,15 @@ func crashAll(n ...*member) {
 	stopAll(n...)
 	for m, files := range before {
 		if last, _ := m.metadata.LastIndex(); last > logEnd[m] { // the stop has moved masters, which a crash does not
-			check(t, m.metadata.DeleteRange(logEnd[m]+1, last))
+			must.Succeed(t, m.metadata.DeleteRange(logEnd[m]+1, last))
 		}
-		check(t, m.disk.RemoveAll("/data"))
+		must.Succeed(t, m.disk.RemoveAll("/data"))
 		for name, content := range files {
-			check(t, m.disk.MkdirAll(path.Dir(name)))
+			must.Succeed(t, m.disk.MkdirAll(path.Dir(name)))
 			f, err := m.disk.Create(name)
-			check(t, err)
+			must.Succeed(t, err)
 			_, err = f.WriteAt(content, 0)
-			check(t, errors.Join(err, f.Close()))
+			must.Succeed(t, errors.Join(err, f.Close()))
 		}
 	}
 }
@@ -178,7 +179,7 @@ func TestConsumedMessagesDoNotCountAsLostAfterAMove(t *testing.T) {
 		c := n[0].client()
 		until(t, "all messages are consumed", func() bool {
 			ch, err := c.conn.Channel()
-			check(t, err)
+			must.Succeed(t, err)
 			defer ch.Close()
 			_, _, _ = ch.Get("q", true) // it may fail while the master changes
 			f := n[0].figuresOf("q")
@@ -197,12 +198,12 @@ func TestConsumedMessagesDoNotCountAsLostAfterAMove(t *testing.T) {
 func TestHistoryIsWholeAfterDamageInAllCopies(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("q", nil)
-		check(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
+		must.Succeed(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
 		n[0].awaitMirrors(state.HistoryQueue("h"), 2)
 		var want []string
 		for i := range 8 {
 			want = append(want, traceable(i))
-			check(t, c.Publish("h", "", false, false, rabbit.Publishing{Body: []byte(want[i]), DeliveryMode: rabbit.Persistent}))
+			must.Succeed(t, c.Publish("h", "", false, false, rabbit.Publishing{Body: []byte(want[i]), DeliveryMode: rabbit.Persistent}))
 		}
 		time.Sleep(5 * time.Second) // the history confirms nothing
 		stopAll(n...)
@@ -212,7 +213,7 @@ func TestHistoryIsWholeAfterDamageInAllCopies(t *testing.T) {
 			m.rot(i + 2)
 		}
 		c = n[0].client()
-		check(t, c.QueueBind("q", "", "h", false, nil))
+		must.Succeed(t, c.QueueBind("q", "", "h", false, nil))
 		c.empties("q", want...)
 	})
 }

@@ -12,6 +12,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/message/amqp10wire"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -26,7 +27,7 @@ const (
 
 func (m *member) checkedShovel(settings string) *state.SetParameter {
 	value, err := parameter.Check(parameter.ComponentShovel, "s", "{"+settings+"}")
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	return &state.SetParameter{Vhost: "/", Component: parameter.ComponentShovel, Name: "s", Value: value}
 }
 
@@ -61,13 +62,13 @@ func TestShovel10KeepsTheBareMessage(t *testing.T) {
 func TestShovel10KeepsReplyTo(t *testing.T) {
 	inCluster(t, 1, anonymousGuests, func(t *testing.T, n []*member) {
 		c := n[0].client().declare("from", nil).declare("q", nil)
-		check(t, c.Publish("", "from", false, false, rabbit.Publishing{ReplyTo: "replies"}))
+		must.Succeed(t, c.Publish("", "from", false, false, rabbit.Publishing{ReplyTo: "replies"}))
 		n[0].do(n[0].checkedShovel(from091 + to10))
 		out := n[0].frames(1000)
 		out.say(receiverOfQ(), linkCredit(1000, 1))
 		hear[*amqp10wire.Transfer](out)
 		m, err := amqp10wire.ParseMessage(out.payload)
-		check(t, err)
+		must.Succeed(t, err)
 		if m.Properties[amqp10wire.ReplyTo] != "replies" {
 			t.Errorf("reply-to is %v", m.Properties[amqp10wire.ReplyTo])
 		}
@@ -104,7 +105,7 @@ func TestShovel10KeepsWhatIsNotAccepted(t *testing.T) {
 		says("amqp:not-found")
 		c.declare("from", nil).publish("from", "1", "2")
 		says("cannot route") // released
-		check(t, c.QueueBind("q", "", "amq.fanout", false, nil))
+		must.Succeed(t, c.QueueBind("q", "", "amq.fanout", false, nil))
 		says("the destination refused it") // rejected
 		stopAll(n...)
 		startAll(n...)

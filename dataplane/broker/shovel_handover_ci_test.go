@@ -13,6 +13,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/bridge"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -90,7 +91,7 @@ func TestShovelRepeatsWhatItsDestinationHadNotConfirmedWhenItWasDeleted(t *testi
 		c.publish("from", "m")
 		time.Sleep(100 * time.Millisecond)
 		_, err := c.QueueDelete("ha.to", false, false, false)
-		check(t, err)
+		must.Succeed(t, err)
 		time.Sleep(time.Minute)
 		c.empties("ha.to", "m")
 	})

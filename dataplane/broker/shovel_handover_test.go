@@ -12,6 +12,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/bridge"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -32,7 +33,7 @@ func TestShovelWaitsForAStreamThatWasDeleted(t *testing.T) {
 		c.publish("events", "1")
 		c.empties("ha.to", "1")
 		_, err := c.QueueDelete("events", false, false, false)
-		check(t, err)
+		must.Succeed(t, err)
 		time.Sleep(10 * time.Second)
 		c.declare("events", streamArgs(nil)).publish("events", "2")
 		time.Sleep(10 * time.Second)
@@ -83,14 +84,14 @@ func TestShovelBindsAnExchangeThatWasDeclaredAnew(t *testing.T) {
 	for _, source := range []string{sourceHere, sourceElsewhere} {
 		inCluster(t, 1, "", func(t *testing.T, n []*member) {
 			c := n[0].client().declare("ha.to", roomForOne)
-			check(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
+			must.Succeed(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
 			setShovel(n, source+`,"src-exchange":"x","src-prefetch-count":1`)
 			for i := range 3 { // from the third on the shovel is blocked
-				check(t, c.ExchangeDelete("x", false, false))
+				must.Succeed(t, c.ExchangeDelete("x", false, false))
 				time.Sleep(time.Duration(i) * 10 * time.Second)
-				check(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
+				must.Succeed(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
 				time.Sleep(7 * time.Second)
-				check(t, c.Publish("x", "", false, false, rabbit.Publishing{Body: fmt.Append(nil, i)}))
+				must.Succeed(t, c.Publish("x", "", false, false, rabbit.Publishing{Body: fmt.Append(nil, i)}))
 			}
 			c.empties("ha.to", numbered(3)...)
 		})
@@ -119,7 +120,7 @@ func TestShovelKeepsTransientMessagesThroughARestart(t *testing.T) {
 		setShovel(n, sourceHere+fromFanout)
 		for _, body := range numbered(3) {
 			confirm, err := c.PublishWithDeferredConfirm("amq.fanout", "", false, false, rabbit.Publishing{Body: []byte(body)})
-			check(t, err)
+			must.Succeed(t, err)
 			next(t, confirm.Done())
 		}
 		awaitBlockedShovel(n)
@@ -128,7 +129,7 @@ func TestShovelKeepsTransientMessagesThroughARestart(t *testing.T) {
 		c = n[0].client()
 		for _, want := range append([]string{"in the way"}, numbered(3)...) {
 			d := c.take("ha.to")
-			check(t, d.Ack(false))
+			must.Succeed(t, d.Ack(false))
 			if string(d.Body) != want {
 				t.Fatalf("got %q, want %q", d.Body, want)
 			}
@@ -174,7 +175,7 @@ func TestShovelFromANumberedOffsetRecognisesANewStream(t *testing.T) {
 		c.publish("events", "old")
 		setShovel(n, sourceHere+`,"src-queue":"events","src-consumer-args":{"x-stream-offset":1}`)
 		_, err := c.QueueDelete("events", false, false, false)
-		check(t, err)
+		must.Succeed(t, err)
 		c.declare("events", streamArgs(nil)).publish("events", "1", "2")
 		time.Sleep(10 * time.Second)
 		c.empties("ha.to", "1", "2")
@@ -189,7 +190,7 @@ func TestShovelMovesWhatItHoldsOfADeletedStream(t *testing.T) {
 		awaitBlockedShovel(n)
 		synctest.Wait() // the second message blocks it, and the others may still be on their way
 		_, err := c.QueueDelete("events", false, false, false)
-		check(t, err)
+		must.Succeed(t, err)
 		c.empties("ha.to", numbered(4)...)
 	})
 }
@@ -197,10 +198,10 @@ func TestShovelMovesWhatItHoldsOfADeletedStream(t *testing.T) {
 func TestShovelReadsAnUnroutableMessageOfAStreamAgainAfterARestart(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("events", streamArgs(nil)).declare("ha.to", nil).declare("ha.late", nil)
-		check(t, c.QueueBind("events", "#", "amq.topic", false, nil))
-		check(t, c.QueueBind("ha.to", "good", "amq.direct", false, nil))
+		must.Succeed(t, c.QueueBind("events", "#", "amq.topic", false, nil))
+		must.Succeed(t, c.QueueBind("ha.to", "good", "amq.direct", false, nil))
 		for _, key := range []string{"late", "late", "late", "good"} {
-			check(t, c.Publish("amq.topic", key, false, false, rabbit.Publishing{Body: []byte(key)}))
+			must.Succeed(t, c.Publish("amq.topic", key, false, false, rabbit.Publishing{Body: []byte(key)}))
 		}
 		n[0].do(&state.SetParameter{
 			Vhost: "/", Component: parameter.ComponentShovel, Name: "s",
@@ -211,7 +212,7 @@ func TestShovelReadsAnUnroutableMessageOfAStreamAgainAfterARestart(t *testing.T)
 		c.empties("ha.to", "good")
 		n[0].Jobs().Restart(awaitBlockedShovel(n).shovelStatus().Key)
 		time.Sleep(10 * time.Second)
-		check(t, c.QueueBind("ha.late", "late", "amq.direct", false, nil))
+		must.Succeed(t, c.QueueBind("ha.late", "late", "amq.direct", false, nil))
 		time.Sleep(10 * time.Second)
 		c.empties("ha.late", "late", "late", "late")
 		if at := n[0].shovelRecord().Position; at.Next != 4 {
@@ -232,7 +233,7 @@ func TestShovelRefusesAQueueThatWasDeclaredInItsPlace(t *testing.T) {
 			return strings.Contains(fmt.Sprint(n[0].shovelStatus()), "another x-dead-letter-exchange")
 		})
 		_, err := c.QueueDelete(buffer, false, false, false)
-		check(t, err)
+		must.Succeed(t, err)
 		until(t, "the shovel has bound a queue of its own", func() (bound bool) {
 			n[0].View(func(s *state.State) { bound = len(s.BindingsFrom("/", "amq.fanout")) > 0 })
 			return bound

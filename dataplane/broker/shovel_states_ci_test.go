@@ -8,6 +8,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/bridge/federation"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -19,7 +20,7 @@ func TestShovelIntoAQueueThatIsDownSaysSo(t *testing.T) {
 			fromFanout + `,"ack-mode":"on-publish","dest-uri":"amqp://","dest-exchange":"amq.direct","dest-exchange-key":"k"}`})
 		runner := awaitShovel(n)
 		home := without(n, runner)[0]
-		check(t, home.client().declare("to", nil).QueueBind("to", "k", "amq.direct", false, nil))
+		must.Succeed(t, home.client().declare("to", nil).QueueBind("to", "k", "amq.direct", false, nil))
 		stopAll(home)
 		runner.client().broadcast("1", "2")
 		time.Sleep(time.Minute)
@@ -30,14 +31,14 @@ func TestShovelIntoAQueueThatIsDownSaysSo(t *testing.T) {
 func TestLinkThatDropsMessagesSaysSo(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("to", roomForOne)
-		check(t, c.ExchangeDeclare("down", "fanout", true, false, false, false, nil))
-		check(t, c.QueueBind("to", "", "down", false, nil))
+		must.Succeed(t, c.ExchangeDeclare("down", "fanout", true, false, false, false, nil))
+		must.Succeed(t, c.QueueBind("to", "", "down", false, nil))
 		n[0].do(&state.SetParameter{
 			Vhost: "/", Component: parameter.ComponentUpstream, Name: "up",
 			Value: `{"uri":"amqp://guest:guest@a","exchange":"amq.fanout","ack-mode":"no-ack"}`,
 		})
 		d, err := policy.Parse(`{"federation-upstream":"up"}`, false)
-		check(t, err)
+		must.Succeed(t, err)
 		n[0].do(&state.SetPolicy{Policy: state.Policy{Vhost: "/", Name: "f", Pattern: "^down$", ApplyTo: policy.ApplyToAll, Definition: d}})
 		status := func() (s bridge.Status) {
 			for _, s = range n[0].Jobs().Statuses(federation.ExchangeLink) {

@@ -9,6 +9,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/bridge"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -39,7 +40,7 @@ func TestShovelThatDropsMessagesSaysSo(t *testing.T) {
 			awaitStatus(t, n[0].shovelStatus, bridge.Running, "", 2)
 
 			_, err := c.QueueDelete("ha.to", false, false, false)
-			check(t, err)
+			must.Succeed(t, err)
 			c.broadcast("5")
 			awaitStatus(t, n[0].shovelStatus, bridge.Blocked, "(3 so far): the destination queue does not exist", 2)
 			c.broadcast("6")
@@ -53,11 +54,11 @@ func TestShovelWithoutItsSourceExchangeSaysSo(t *testing.T) {
 	for _, source := range []string{sourceHere, sourceElsewhere} {
 		inCluster(t, 1, "", func(t *testing.T, n []*member) {
 			c := n[0].client()
-			check(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
+			must.Succeed(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
 			setShovel(n, source+`,"src-exchange":"x"`)
-			check(t, c.ExchangeDelete("x", false, false))
+			must.Succeed(t, c.ExchangeDelete("x", false, false))
 			awaitStatus(t, n[0].shovelStatus, bridge.Blocked, "no exchange 'x'", 0)
-			check(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
+			must.Succeed(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
 			awaitStatus(t, n[0].shovelStatus, bridge.Running, "", 0)
 		})
 	}
@@ -78,7 +79,7 @@ func TestShovelIsBlockedWhileItsOldQueueIs(t *testing.T) {
 func TestShovelPassesItsUnroutableMessagesAfterItsSourceHasChangedMaster(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("ha.to", nil)
-		check(t, c.QueueBind("ha.to", "good", "amq.direct", false, nil))
+		must.Succeed(t, c.QueueBind("ha.to", "good", "amq.direct", false, nil))
 		n[0].do(&state.SetParameter{
 			Vhost: "/", Component: parameter.ComponentShovel, Name: "s",
 			Value: `{"src-uri":"amqp://","src-queue":"ha.from","src-predeclared":true,"src-prefetch-count":2,` +
@@ -88,12 +89,12 @@ func TestShovelPassesItsUnroutableMessagesAfterItsSourceHasChangedMaster(t *test
 		master := without(n, runner)[0]
 		master.client().declare("ha.from", rabbit.Table{"x-single-active-consumer": true})
 		c = runner.client()
-		check(t, c.QueueBind("ha.from", "#", "amq.topic", false, nil))
+		must.Succeed(t, c.QueueBind("ha.from", "#", "amq.topic", false, nil))
 		c.publish("ha.from", "1", "2", "3")
 		awaitStatus(t, runner.shovelStatus, bridge.Blocked, "cannot route 3", 0)
 		stopAll(master)
 		time.Sleep(10 * time.Second)
-		check(t, c.Publish("amq.topic", "good", false, false, rabbit.Publishing{Body: []byte("4")}))
+		must.Succeed(t, c.Publish("amq.topic", "good", false, false, rabbit.Publishing{Body: []byte("4")}))
 		time.Sleep(10 * time.Second)
 		c.empties("ha.to", "4")
 	})

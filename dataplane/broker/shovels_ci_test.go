@@ -12,6 +12,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/door/amqp/amqpclient"
+	"warren/metadata/base/must"
 )
 
 // The next node goes on at the offset of the one before, also if that has not seen a message.
@@ -60,7 +61,7 @@ func TestShovelWindowIsBoundedInBytes(t *testing.T) {
 		}
 		for i := range bodies {
 			d := c.take("ha.to")
-			check(t, d.Ack(false))
+			must.Succeed(t, d.Ack(false))
 			if string(d.Body) != bodies[i] {
 				t.Fatalf("message %d is %.3q", i, d.Body)
 			}

@@ -10,6 +10,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/bridge"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -81,7 +82,7 @@ func (c *client) broadcast(bodies ...string) {
 	c.t.Helper()
 	for _, body := range bodies {
 		confirm, err := c.PublishWithDeferredConfirm("amq.fanout", "", false, false, rabbit.Publishing{Body: []byte(body), DeliveryMode: 2})
-		check(c.t, err)
+		must.Succeed(c.t, err)
 		next(c.t, confirm.Done())
 		if !confirm.Acked() {
 			c.t.Fatalf("the exchange refused %q", body)
@@ -116,12 +117,12 @@ func TestShovelKeepsItsQueueWhenTheClusterIsRenamed(t *testing.T) {
 
 // federateFanout has a link bring the messages of amq.fanout to the queue ha.to.
 func federateFanout(t *testing.T, n []*member, c *client) {
-	check(t, c.QueueBind("ha.to", "", "amq.direct", false, nil))
+	must.Succeed(t, c.QueueBind("ha.to", "", "amq.direct", false, nil))
 	n[0].do(&state.SetParameter{
 		Vhost: "/", Component: parameter.ComponentUpstream, Name: "u", Value: `{"uri":"amqp://","exchange":"amq.fanout","prefetch-count":1}`,
 	})
 	d, err := policy.Parse(`{"federation-upstream":"u"}`, false)
-	check(t, err)
+	must.Succeed(t, err)
 	n[0].do(&state.SetPolicy{Policy: state.Policy{Vhost: "/", Name: "f", Pattern: "^amq.direct$", ApplyTo: policy.ApplyToAll, Definition: d}})
 	time.Sleep(3 * time.Second)
 }
@@ -147,7 +148,7 @@ func TestShovelLeavesTheQueueOfAnotherCluster(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		const theirs = "shovel: s -> far:/"
 		c := n[0].client().declare("ha.to", nil).declare(theirs, nil)
-		check(t, c.QueueBind(theirs, "", "amq.fanout", false, nil))
+		must.Succeed(t, c.QueueBind(theirs, "", "amq.fanout", false, nil))
 		c.broadcast("1")
 		setShovel(n, sourceHere+fromFanout)
 		c.broadcast("2")
@@ -196,7 +197,7 @@ func TestShovelBeginsAStreamAnewThatWasReplaced(t *testing.T) {
 			setShovel(n, source+`,"src-queue":"events","src-predeclared":true`)
 			for _, bodies := range [][]string{{"1", "2", "3"}, {"4"}, {"5"}, {"6", "7", "8"}} {
 				_, err := c.QueueDelete("events", false, false, false)
-				check(t, err)
+				must.Succeed(t, err)
 				c.declare("events", stream).publish("events", bodies...)
 				c.empties("ha.to", bodies...)
 			}
@@ -250,7 +251,7 @@ func TestShovelTakesOverItsQueueOfAnOldRelease(t *testing.T) {
 		inCluster(t, 1, "cluster_name = here", func(t *testing.T, n []*member) {
 			old := "shovel: s -> " + site + ":/"
 			c := n[0].client().declare("ha.to", roomForOne).declare(old, quorumArgs(nil))
-			check(t, c.QueueBind(old, "", "amq.fanout", false, nil))
+			must.Succeed(t, c.QueueBind(old, "", "amq.fanout", false, nil))
 			c.broadcast("1", "2", "3")
 			setShovel(n, sourceHere+fromFanout)
 			c.broadcast("4")

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 func TestBlockedShovelsKeepLargeMessagesOutOfMemory(t *testing.T) {
@@ -48,7 +50,7 @@ func TestBlockedShovelsKeepLargeMessagesOutOfMemory(t *testing.T) {
 				}
 				for len(left) > 0 {
 					d := c.take("full")
-					check(t, d.Ack(false))
+					must.Succeed(t, d.Ack(false))
 					if !left[string(d.Body)] {
 						t.Fatalf("got %.12q twice, or changed", d.Body)
 					}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -35,7 +36,7 @@ func TestLargeMessagesTakeTurnsWithoutDiskSpace(t *testing.T) {
 		c := n[0].client().declare("full", roomForOne)
 		c.publish("full", "in the way")
 		space, err := n[0].disk.Space("/data")
-		check(t, err)
+		must.Succeed(t, err)
 		n[0].Alarms.SetDiskFreeLimit(config.Limit{Absolute: space.Free - 100<<20})
 		for _, name := range numbered(3) {
 			c.declare(name, nil).publish(name, fmt.Sprint(name, strings.Repeat(" ", size)))
@@ -48,7 +49,7 @@ func TestLargeMessagesTakeTurnsWithoutDiskSpace(t *testing.T) {
 			t.Errorf("the shovels hold %d bytes, want one message beside the stuck one", most)
 		}
 		for range 4 {
-			check(t, c.take("full").Ack(false))
+			must.Succeed(t, c.take("full").Ack(false))
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/base/info"
 	"warren/dataplane/door/stomp"
 	"warren/dataplane/door/stomp/stomptest"
+	"warren/metadata/base/must"
 )
 
 // stomper is a guest who speaks STOMP, and whose test ends when it is refused.
@@ -26,15 +27,15 @@ type stomper struct {
 func (m *member) stomp(headers ...string) stomper {
 	m.t.Helper()
 	c, err := m.dialSTOMP(false)
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	_, err = c.LogIn(m.t.Context(), headers...)
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	return stomper{&stompSpeaker{Client: c}, m.t}
 }
 
 func (s stomper) must(command, body string, headers ...string) stomper {
 	s.t.Helper()
-	check(s.t, s.ask(command, body, headers...))
+	must.Succeed(s.t, s.ask(command, body, headers...))
 	return s
 }
 
@@ -188,10 +189,10 @@ func TestSTOMPTransactions(t *testing.T) {
 		tasks := s.gets("1", "2", "3")
 		work := func(task int, end string) error {
 			s.must("BEGIN", "", "transaction", "t").settle("ACK", tasks[task], "transaction", "t")
-			check(t, s.Tell("SEND", tasks[task].Body, "destination", "/amq/queue/results", "transaction", "t"))
+			must.Succeed(t, s.Tell("SEND", tasks[task].Body, "destination", "/amq/queue/results", "transaction", "t"))
 			return s.ask(end, "", "transaction", "t")
 		}
-		check(t, errors.Join(work(0, "ABORT"), work(1, "COMMIT")))
+		must.Succeed(t, errors.Join(work(0, "ABORT"), work(1, "COMMIT")))
 		fails(t, work(2, "COMMIT"), "Message refused")
 		_, err := s.Answer(t.Context())
 		fails(t, err, "1 of its 1 messages were refused")
@@ -201,7 +202,7 @@ func TestSTOMPTransactions(t *testing.T) {
 		fails(t, s.ask("COMMIT", "", "transaction", "t"), "1 of its frames got an ERROR")
 		s.must("BEGIN", "", "transaction", "u").settle("ACK", tasks[0], "transaction", "u")
 		s.settle("ACK", tasks[0], "transaction", "u")
-		check(t, s.Tell("SEND", nil, "destination", "/amq/queue/tasks", "transaction", "u"))
+		must.Succeed(t, s.Tell("SEND", nil, "destination", "/amq/queue/tasks", "transaction", "u"))
 		fails(t, s.ask("COMMIT", "", "transaction", "u"), "unknown delivery tag")
 		c.empties("results", "2")
 		c.empties("tasks", "1", "3")
@@ -221,10 +222,10 @@ func TestSTOMPPropertiesCrossToAMQP(t *testing.T) {
 			d.Timestamp.Unix() != 1700000000 || d.UserId != "guest" {
 			t.Errorf("AMQP gets %+v", d.Headers)
 		}
-		check(t, d.Reject(true))
+		must.Succeed(t, d.Reject(true))
 		hasHeaders(t, s.on("/queue/q").gets(body)[0], append(headers, "redelivered", "true")...)
 
-		check(t, c.Publish("", "q", false, false, rabbit.Publishing{ReplyTo: "amq.gen-a/b", Headers: rabbit.Table{
+		must.Succeed(t, c.Publish("", "q", false, false, rabbit.Publishing{ReplyTo: "amq.gen-a/b", Headers: rabbit.Table{
 			"n": int32(1), "list": []any{"x"}, "nul": "a\x00b", "content-length": "99", "user-id": "admin", "destination": "/queue/else",
 			"ack": "forged",
 		}}))
@@ -301,9 +302,9 @@ func TestSTOMPLogins(t *testing.T) {
 			"no heart-beat for 3s": "CONNECT\nheart-beat:1000,0\n\n\x00",
 		} {
 			c, err := m.dialSTOMP(false)
-			check(t, err)
+			must.Succeed(t, err)
 			_, err = c.Write([]byte(input))
-			check(t, err)
+			must.Succeed(t, err)
 			if strings.Contains(input, "1000") {
 				f, _ := c.Answer(t.Context())
 				hasHeaders(t, f, "version", "1.0", "heart-beat", "0,1000", "server", "")
@@ -311,7 +312,7 @@ func TestSTOMPLogins(t *testing.T) {
 			fails(t, (&stompSpeaker{Client: c}).ended(), want)
 		}
 		nc, err := m.Dial(t.Context(), "tcp", m.name+":61613")
-		check(t, err)
+		must.Succeed(t, err)
 		defer nc.Close()
 		fmt.Fprint(nc, "CONNECT\nheart-beat:0,1000\n\n\x00")
 		time.Sleep(10 * time.Second)
@@ -322,7 +323,7 @@ func TestSTOMPLogins(t *testing.T) {
 	conf := "stomp.implicit_connect = true\nstomp.default_topic_exchange = amq.direct\nstomp.default_nack_requeue = false"
 	withSTOMP(t, conf, func(t *testing.T, m *member) {
 		c, err := m.dialSTOMP(false)
-		check(t, err)
+		must.Succeed(t, err)
 		stomper{&stompSpeaker{Client: c}, t}.put("/queue/q", "implicit")
 		s := m.stomp().on("/queue/q", "ack", "client")
 		s.settle("NACK", s.gets("implicit")[0])
@@ -346,7 +347,7 @@ func TestSTOMPReceiptIsAConfirm(t *testing.T) {
 		reader.gets("1")
 		s := n[0].stomp()
 		heal := n[0].cutOff() // a single mirror that is cut off would be left out at once
-		check(t, errors.Join(s.Tell("SEND", []byte("2"), "destination", "/queue/ha", "receipt", "sent"), s.Tell("DISCONNECT", nil, "receipt", "bye")))
+		must.Succeed(t, errors.Join(s.Tell("SEND", []byte("2"), "destination", "/queue/ha", "receipt", "sent"), s.Tell("DISCONNECT", nil, "receipt", "bye")))
 		time.Sleep(time.Second / 2)
 		if len(s.Answers) > 0 {
 			t.Fatalf("%+v comes while the mirrors lack the message", (<-s.Answers).Header)
@@ -371,22 +372,22 @@ func TestSTOMPPortsFollowTheirPlugins(t *testing.T) {
 			t.Fatalf("STOMP is on from the start: %v", m.Plugins())
 		}
 		other, err := m.Listen(t.Context(), net.ListenConfig{}, "tcp", ":15674")
-		check(t, err)
+		must.Succeed(t, err)
 		fails(t, m.SwitchPlugins(web, nil), "set another with web_stomp.tcp.port")
 		plain := m.stomp()
-		check(t, errors.Join(other.Close(), m.ResumeListeners()))
+		must.Succeed(t, errors.Join(other.Close(), m.ResumeListeners()))
 		page, err := speakSTOMP(m, true, login{"guest", "guest", "/"})
-		check(t, err)
+		must.Succeed(t, err)
 		if _, err := m.dialSTOMP(true); err == nil {
 			t.Error("web_stomp.max_connections does not hold")
 		}
-		check(t, m.SwitchPlugins([]string{info.PluginSTOMP}, web))
+		must.Succeed(t, m.SwitchPlugins([]string{info.PluginSTOMP}, web))
 		fails(t, page.ended(), "disabled the plugin")
 		plain.put("/topic/t", "goes on")
 
 		stopAll(m)
 		other, err = m.Listen(t.Context(), net.ListenConfig{}, "tcp", ":61613")
-		check(t, err)
+		must.Succeed(t, err)
 		defer other.Close()
 		m.config.Plugins = []string{info.PluginSTOMP}
 		startAll(m)

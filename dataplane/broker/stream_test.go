@@ -6,6 +6,8 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 func streamArgs(more rabbit.Table) rabbit.Table {
@@ -17,9 +19,9 @@ func streamArgs(more rabbit.Table) rabbit.Table {
 func (m *member) readStream(prefetch int, args rabbit.Table) <-chan rabbit.Delivery {
 	m.t.Helper()
 	c := m.client()
-	check(m.t, c.Qos(prefetch, 0, false))
+	must.Succeed(m.t, c.Qos(prefetch, 0, false))
 	deliveries, err := c.Consume("s", "reader", false, false, false, false, args)
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	return deliveries
 }
 
@@ -33,7 +35,7 @@ func reads(t *testing.T, from <-chan rabbit.Delivery, want ...string) {
 		if got := fmt.Sprintf("%v:%s", d.Headers["x-stream-offset"], d.Body); got != w || d.Redelivered {
 			t.Fatalf("read %q (redelivered: %t), want %q", got, d.Redelivered, w)
 		}
-		check(t, d.Ack(false))
+		must.Succeed(t, d.Ack(false))
 	}
 }
 
@@ -71,7 +73,7 @@ func TestStreamStarts(t *testing.T) {
 			t.Errorf("%+v, %v; want 6 messages and %d consumers", q, err, len(firsts))
 		}
 		_, err := c.QueueDelete("s", false, false, false)
-		check(t, err)
+		must.Succeed(t, err)
 		for deliveries := range firsts {
 			if d := next(t, deliveries); d.Body != nil {
 				t.Errorf("read %q from a deleted stream", d.Body)
@@ -87,13 +89,13 @@ func TestStreamIsPacedByPrefetch(t *testing.T) {
 			_, err := c.PublishWithDeferredConfirm("", "s", false, false, rabbit.Publishing{
 				Body: []byte(body), Expiration: "1", ContentType: "text/plain", Headers: rabbit.Table{"x-stream-offset": "forged"},
 			})
-			check(t, err)
+			must.Succeed(t, err)
 		}
 		deliveries := n[0].readStream(2, fromOffset("first"))
 		first, second := next(t, deliveries), next(t, deliveries)
 		readsNothing(t, deliveries)
-		check(t, first.Reject(true)) // makes room, and brings nothing back
-		check(t, second.Nack(false, false))
+		must.Succeed(t, first.Reject(true)) // makes room, and brings nothing back
+		must.Succeed(t, second.Nack(false, false))
 		reads(t, deliveries, "2:2", "3:3")
 		readsNothing(t, deliveries)
 		reads(t, n[0].readStream(9, fromOffset(0)), "0:0", "1:1")
@@ -108,7 +110,7 @@ func TestStreamFilters(t *testing.T) {
 			if value != "" {
 				p.Headers = rabbit.Table{"x-stream-filter-value": value}
 			}
-			check(t, c.Publish("", "s", false, false, p))
+			must.Succeed(t, c.Publish("", "s", false, false, p))
 		}
 		for _, m := range n {
 			reads(t, m.readStream(9, rabbit.Table{"x-stream-offset": 0, "x-stream-filter": "red"}), "0:red", "4:red")
@@ -123,9 +125,9 @@ func TestWhatStreamsRefuse(t *testing.T) {
 		n[0].client().declare("s", streamArgs(nil))
 		consume := func(prefetch int, global, noAck bool, args rabbit.Table) error {
 			c := n[0].client()
-			check(t, c.Qos(prefetch, 0, false))
+			must.Succeed(t, c.Qos(prefetch, 0, false))
 			if global {
-				check(t, c.Qos(prefetch, 0, true))
+				must.Succeed(t, c.Qos(prefetch, 0, true))
 			}
 			_, err := c.Consume("s", "", noAck, false, false, false, args)
 			return err

@@ -11,6 +11,7 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/clients"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -28,7 +29,7 @@ func TestStartingNodeKnowsTheQuotaBeforeItsFirstClient(t *testing.T) {
 			for end := time.Now().Add(time.Minute); err != nil && time.Now().Before(end); c, err = first.logIn("guest", "/") {
 				time.Sleep(time.Millisecond)
 			}
-			check(t, err)
+			must.Succeed(t, err)
 			confirm := c.send("nowhere", "")
 			time.Sleep(10 * time.Second)
 			if confirm.Acked() {

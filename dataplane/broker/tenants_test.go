@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/broker/queues/messageadmin"
 	"warren/dataplane/queue/selection"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -26,7 +27,7 @@ func (m *member) besideTenant() (undisturbed func()) {
 		&state.SetVhostLimits{Vhost: "other", Limits: []state.Limit{{Name: state.LimitBytes, Value: 1 << 20}}},
 		&state.SetVhostLimits{Vhost: "/", Limits: []state.Limit{{Name: state.LimitBytes, Value: 13_500}}})
 	c, err := m.logIn("guest", "other")
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	blocked := c.declare("own", nil).conn.NotifyBlocked(make(chan rabbit.Blocking, 8))
 	return func() {
 		m.t.Helper()
@@ -55,8 +56,8 @@ func obeysQuota(r ruleTest) {
 	}
 	reader := r.client()
 	for range cap(sent) {
-		check(r.T, next(r.T, sent))
-		check(r.T, reader.take(r.q).Ack(false))
+		must.Succeed(r.T, next(r.T, sent))
+		must.Succeed(r.T, reader.take(r.q).Ack(false))
 	}
 }
 
@@ -79,9 +80,9 @@ func dropsBlockedPublish(r ruleTest) {
 
 func obeysPause(r ruleTest) {
 	reader, got := r.connect(), make(chan struct{}, 1)
-	check(r.T, reader.consume(r.q))
+	must.Succeed(r.T, reader.consume(r.q))
 	r.do(&state.PauseQueue{Vhost: "/", Queue: r.q, On: true})
-	check(r.T, r.connect().send(r.toQ()))
+	must.Succeed(r.T, r.connect().send(r.toQ()))
 	go func() { r.gets(reader, "x"); got <- struct{}{} }()
 	time.Sleep(2 * time.Second)
 	if len(got) > 0 {
@@ -118,13 +119,13 @@ func TestQuotaHoldsAShovelThroughAFailover(t *testing.T) {
 		}
 		deliveries := n[0].client().consume("ha.to")
 		for range 40 {
-			check(t, next(t, deliveries).Ack(false))
+			must.Succeed(t, next(t, deliveries).Ack(false))
 		}
 		until(t, "the block ends", func() bool { return !n[1].Quotas.Of("/").Blocked })
 		c.publish("ha.to", kilobyte)
 		until(t, "the message counts", func() bool { return n[1].Quotas.Of("/").Used > 0 })
 		_, err := c.QueueDelete("ha.to", false, false, false)
-		check(t, err)
+		must.Succeed(t, err)
 		until(t, "a deleted queue does not count", func() bool { return n[1].Quotas.Of("/").Used == 0 })
 	})
 }
@@ -144,10 +145,10 @@ func TestQuotaCountsMoreThanBodies(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, 1, "", func(t *testing.T, n []*member) {
 				undisturbed, flood := n[0].besideTenant(), n[0].client().declare("q", nil)
-				check(t, flood.QueueBind("q", "", "amq.fanout", false, nil))
+				must.Succeed(t, flood.QueueBind("q", "", "amq.fanout", false, nil))
 				sent := 0
 				for time.Sleep(2 * time.Second); sent < 100 && !n[0].Quotas.Of("/").Blocked; sent++ {
-					check(t, flood.Publish("amq.fanout", c.key, false, false, c.m))
+					must.Succeed(t, flood.Publish("amq.fanout", c.key, false, false, c.m))
 					time.Sleep(time.Second / 2)
 				}
 				undisturbed()
@@ -155,7 +156,7 @@ func TestQuotaCountsMoreThanBodies(t *testing.T) {
 					t.Errorf("the quota has taken %d messages", sent)
 				}
 				_, err := n[0].client().QueuePurge("q", false)
-				check(t, err)
+				must.Succeed(t, err)
 				until(t, "nothing counts any more", func() bool { return n[0].Quotas.Of("/").Used == 0 })
 			})
 		})
@@ -170,7 +171,7 @@ func TestPauseSurvivesMovesAndRestarts(t *testing.T) {
 		deliveries := c.consume("ha.q")
 		held := next(t, deliveries)
 		n[0].do(&state.PauseQueue{Vhost: "/", Queue: "ha.q", On: true})
-		check(t, held.Ack(false))
+		must.Succeed(t, held.Ack(false))
 		c.publish("ha.q", "during")
 		excess := c.send("ha.q", "too many")
 		next(t, excess.Done())
@@ -203,7 +204,7 @@ func TestDrainSpreadsItsMasters(t *testing.T) {
 		for i := range 6 {
 			n[0].awaitMirrors(fmt.Sprint("ha.", i), 2)
 		}
-		check(t, n[0].Maintenance.Drain(t.Context()))
+		must.Succeed(t, n[0].Maintenance.Drain(t.Context()))
 		masters := map[string]int{}
 		for i := range 6 {
 			masters[n[0].queue(fmt.Sprint("ha.", i)).Master]++
@@ -226,7 +227,7 @@ func TestQuotaHoldsUpImportsAndNoMove(t *testing.T) {
 		}
 		order := selection.TaskRequest{VHost: "/", Queue: "dead", Destination: &selection.Destination{To: "work"}}
 		_, err = m.Triage.Start(t.Context(), order, messageadmin.Operator{Record: func(string) {}, Deleted: func(removals.Removal) {}}, time.Minute)
-		check(t, err)
+		must.Succeed(t, err)
 		m.client().empties("work", strings.Repeat(kilobyte, 14))
 	})
 }

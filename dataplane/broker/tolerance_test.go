@@ -13,6 +13,7 @@ import (
 
 	"warren/dataplane/door/mqtt/mqtttest"
 	"warren/dataplane/door/mqtt/packet"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -22,10 +23,10 @@ import (
 func (m *member) converse(sent, want string) {
 	m.t.Helper()
 	nc, err := m.Dial(m.t.Context(), "tcp", m.name+":1883")
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	defer nc.Close()
 	_, err = io.WriteString(nc, sent)
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	if got := readFor(nc, 5*time.Second); got != want {
 		m.t.Errorf("%q is answered with %q, want %q", sent, got, want)
 	}
@@ -73,7 +74,7 @@ func TestMQTTFiltersAreBindingKeys(t *testing.T) {
 func TestMQTTTextsThatWouldCloseASubscriber(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		other := n[0].client().declare("q", nil)
-		check(t, other.QueueBind("q", "#", "amq.topic", false, nil))
+		must.Succeed(t, other.QueueBind("q", "#", "amq.topic", false, nil))
 		all, exact, writer := n[0].device(hello{}).on("#", 1), n[0].device(hello{}).on("a\n", 1), n[0].device(hello{})
 		m := retained("a\n", "x", 1)
 		m.Properties = packet.Properties{
@@ -176,7 +177,7 @@ func TestMQTTCarelessWillsAndFarewells(t *testing.T) {
 func TestMQTTBridgeDoesNotGetItsOwnMessages(t *testing.T) {
 	withMQTT(t, 1, "loopback_users = none", func(t *testing.T, n []*member) {
 		nc, err := n[0].Dial(t.Context(), "tcp", n[0].name+":1883")
-		check(t, err)
+		must.Succeed(t, err)
 		bridge := &device{Client: mqtttest.New(socket{nc}, packet.V311), t: t}
 		defer bridge.Close()
 		login := &packet.Login{Version: packet.V311, Bridge: true, ClientID: "bridge"}
@@ -195,7 +196,7 @@ func TestMQTTPoliciesLeaveSubscribersWithoutAQueueAlone(t *testing.T) {
 		n[0].policy(".", `{"max-length-bytes":1,"overflow":"reject-publish"}`)
 		writer := n[0].device(hello{})
 		for range 500 {
-			check(t, writer.Send(note("a", "burst", 1)))
+			must.Succeed(t, writer.Send(note("a", "burst", 1)))
 		}
 		reader.gets(slices.Repeat([]string{"burst"}, 500)...)
 	})
@@ -222,7 +223,7 @@ func TestSTOMPCarelessHeaders(t *testing.T) {
 		away := m.stomp().on("/topic/t", "durable", "true", "auto-delete", "0", "x-queue-name", "backlog").must("DISCONNECT", "")
 		away.Close()
 		s.must("BEGIN", "", "transaction", "t")
-		check(t, s.Tell("SEND", []byte("dropped"), "destination", "/topic/t", "transaction", "t"))
+		must.Succeed(t, s.Tell("SEND", []byte("dropped"), "destination", "/topic/t", "transaction", "t"))
 		s.must("BEGIN", "", "transaction", "t").must("COMMIT", "", "transaction", "t").put("/topic/t", "while away")
 		m.client().empties("backlog", "while away")
 	})
@@ -233,10 +234,10 @@ func TestStampsInEveryProtocol(t *testing.T) {
 message_interceptors.incoming.set_header_routing_node.overwrite = true`
 	withSTOMP(t, conf, func(t *testing.T, m *member) {
 		c := m.client().declare("q", nil)
-		check(t, c.QueueBind("q", "#", "amq.topic", false, nil))
+		must.Succeed(t, c.QueueBind("q", "#", "amq.topic", false, nil))
 		d := m.device(hello{id: "d", resume: true, expiry: 60, will: note("a", "will", 1)})
 		own := rabbit.Table{"timestamp_in_ms": int64(7), "x-routed-by": "forged"}
-		check(t, c.Publish("amq.topic", "a", false, false, rabbit.Publishing{Timestamp: time.Unix(5, 0), Headers: own}))
+		must.Succeed(t, c.Publish("amq.topic", "a", false, false, rabbit.Publishing{Timestamp: time.Unix(5, 0), Headers: own}))
 		if got := c.take("q"); got.Timestamp.Unix() != 5 || got.Headers["timestamp_in_ms"] != int64(7) || got.Headers["x-routed-by"] != m.cfg.Node {
 			t.Errorf("a message with stamps of its own arrives as %+v", got)
 		}
@@ -261,7 +262,7 @@ message_interceptors.incoming.set_header_routing_node.overwrite = true`
 func TestWebSocketPingOfASlowSubscriber(t *testing.T) {
 	withSTOMP(t, "", func(t *testing.T, m *member) {
 		nc, err := m.Dial(t.Context(), "tcp", m.name+":15674")
-		check(t, err)
+		must.Succeed(t, err)
 		defer nc.Close()
 		send := func(first byte, text string) {
 			fmt.Fprintf(nc, "%s%s", []byte{first, 0x80 | byte(len(text)), 0, 0, 0, 0}, text)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 const smallIncoming = 256 << 10
@@ -14,10 +16,10 @@ const smallIncoming = 256 << 10
 // importer opens a transaction with bodies of many sizes, which exceed smallIncoming.
 func (m *member) importer() (ch *client, bodies []string) {
 	ch, err := m.logIn("guest", "/")
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	ch.Channel, err = ch.conn.Channel() // one without confirms
-	check(m.t, err)
-	check(m.t, ch.Tx())
+	must.Succeed(m.t, err)
+	must.Succeed(m.t, ch.Tx())
 	for i := range 40 {
 		body := fmt.Sprintf("%0*d", []int{1, 100_000, 3000, 10}[i%4], i)
 		bodies = append(bodies, body)
@@ -42,12 +44,12 @@ func TestOpenTransactionsWaitOnDisk(t *testing.T) {
 		rollsBack, _ := n[0].importer()
 		leaves, _ := n[0].importer()
 		n[0].spoolsTransactions()
-		check(t, errors.Join(rollsBack.TxRollback(), rollsBack.TxCommit(), leaves.Close(), commits.TxCommit()))
+		must.Succeed(t, errors.Join(rollsBack.TxRollback(), rollsBack.TxCommit(), leaves.Close(), commits.TxCommit()))
 		c.empties("q", bodies...)
 		n[0].holdsNothing()
 
 		expires, _ := n[0].importer()
-		check(t, expires.TxCommit())
+		must.Succeed(t, expires.TxCommit())
 		time.Sleep(61 * time.Second)
 		c.empties("q")
 	})
@@ -64,7 +66,7 @@ func TestOpenTransactionWithoutMemoryAndDiskIsRefused(t *testing.T) {
 		if second.TxCommit() == nil {
 			t.Error("the second transaction was taken, too")
 		}
-		check(t, first.TxCommit())
+		must.Succeed(t, first.TxCommit())
 		c.empties("q", bodies...)
 		n[0].holdsNothing()
 	})
@@ -76,7 +78,7 @@ func TestSTOMPOpenTransactionsWaitOnDisk(t *testing.T) {
 		s, body := m.stomp(), fmt.Sprintf("%0*d", smallIncoming, 0)
 		for _, name := range []string{"aborted", "committed", "begun again", "begun again"} {
 			s.must("BEGIN", "", "transaction", name)
-			check(t, s.Tell("SEND", []byte(name+body), "destination", "/queue/q", "transaction", name))
+			must.Succeed(t, s.Tell("SEND", []byte(name+body), "destination", "/queue/q", "transaction", name))
 		}
 		s.must("ABORT", "", "transaction", "aborted")
 		m.spoolsTransactions()

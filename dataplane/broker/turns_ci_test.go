@@ -9,6 +9,8 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 // A master falls silent together with a consumer that holds two messages, one of them for the second time.
@@ -27,7 +29,7 @@ func TestOnlyDeliveriesUseUpAttempts(t *testing.T) {
 				n[0].client().declare("ha", quorumArgs(rabbit.Table{"x-delivery-limit": 2})).publish("ha", numbered(5)...)
 				n = byRole(n, "ha")
 				lost := n[0].worker(2, 0)
-				check(t, lost.gets("0", "1")[0].Reject(true))
+				must.Succeed(t, lost.gets("0", "1")[0].Reject(true))
 				lost.gets("0")
 				time.Sleep(time.Second) // the counts reach the mirrors
 				silence(n)
@@ -55,15 +57,15 @@ func TestActiveConsumerStaysActive(t *testing.T) {
 		held := active.gets("0", "1")
 		n[1].moveMaster("ha", n[0])
 		readsNothing(t, third.in)
-		check(t, held[1].Ack(true))
-		check(t, active.gets("2", "3")[1].Ack(true))
-		check(t, active.gets("4", "5")[1].Ack(true))
+		must.Succeed(t, held[1].Ack(true))
+		must.Succeed(t, active.gets("2", "3")[1].Ack(true))
+		must.Succeed(t, active.gets("4", "5")[1].Ack(true))
 
 		n[0].cutOff()
 		until(t, "another node is master", func() bool { return n[1].queue("ha").Master != n[0].config.Node })
 		c.publish("ha", "6")
 		active.gets("6")
-		check(t, active.Close())
+		must.Succeed(t, active.Close())
 		second.gets("6") // the others have kept their order
 		readsNothing(t, third.in)
 	})
@@ -74,14 +76,14 @@ func TestNextConsumerWaitsForTheLast(t *testing.T) {
 		first, second := n[2].worker(3, 0), n[1].worker(20, 0)
 		second.publish("ha", numbered(8)...)
 		held := first.gets("0", "1", "2")
-		check(t, first.Cancel("worker", false))
+		must.Succeed(t, first.Cancel("worker", false))
 		readsNothing(t, second.in)
 		n[1].moveMaster("ha", n[1])
 		readsNothing(t, second.in)
-		check(t, held[0].Ack(false))
-		check(t, held[2].Reject(true))
+		must.Succeed(t, held[0].Ack(false))
+		must.Succeed(t, held[2].Reject(true))
 		readsNothing(t, second.in)
-		check(t, first.Close())
+		must.Succeed(t, first.Close())
 		second.gets(numbered(8)[1:]...)
 	})
 }

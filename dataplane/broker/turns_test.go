@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 // eachSingleActive runs a test on three nodes with a classic and with a quorum queue "ha" that has a single active
@@ -30,9 +32,9 @@ type worker struct {
 func (m *member) worker(prefetch, priority int) worker {
 	m.t.Helper()
 	c := m.client()
-	check(m.t, c.Qos(prefetch, 0, false))
+	must.Succeed(m.t, c.Qos(prefetch, 0, false))
 	in, err := c.Consume("ha", "worker", false, false, false, false, rabbit.Table{"x-priority": priority})
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	return worker{c, in}
 }
 
@@ -51,7 +53,7 @@ func (w worker) gets(bodies ...string) (all []rabbit.Delivery) {
 
 func (m *member) moveMaster(queue string, to *member) {
 	m.t.Helper()
-	check(m.t, m.Masters.Transfer(m.t.Context(), m.queue(queue), to.config.Node))
+	must.Succeed(m.t, m.Masters.Transfer(m.t.Context(), m.queue(queue), to.config.Node))
 	until(m.t, "the master has moved", func() bool { return m.queue(queue).Master == to.config.Node })
 }
 
@@ -60,9 +62,9 @@ func TestNextConsumerGetsRequeuedMessagesFirst(t *testing.T) {
 	eachSingleActive(t, func(t *testing.T, n []*member) {
 		first, second := n[2].worker(1, 0), n[1].worker(20, 0)
 		second.publish("ha", numbered(4)...)
-		check(t, first.gets("0")[0].Reject(true))
+		must.Succeed(t, first.gets("0")[0].Reject(true))
 		next(t, first.in)
-		check(t, first.Close())
+		must.Succeed(t, first.Close())
 		second.gets(numbered(4)...)
 	})
 }
@@ -88,13 +90,13 @@ func countsOf(w worker, messages int, limit int64) (counts []int64) {
 		count, _ := d.Headers["x-delivery-count"].(int64)
 		counts = append(counts, count)
 		for ; count < limit; count++ {
-			check(w.t, d.Reject(true))
+			must.Succeed(w.t, d.Reject(true))
 			d = w.gets(fmt.Sprint(i))[0]
 			if d.Headers["x-delivery-count"] != count+1 {
 				w.t.Fatalf("message %d has the count %v after %d", i, d.Headers["x-delivery-count"], count)
 			}
 		}
-		check(w.t, d.Ack(false))
+		must.Succeed(w.t, d.Ack(false))
 	}
 	return counts
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 // fullChannel consumes "ha" on a channel whose prefetch is taken by a message of another queue, which it returns too.
@@ -14,13 +16,13 @@ func (m *member) fullChannel(other string) (worker, rabbit.Delivery, <-chan rabb
 	m.t.Helper()
 	c := m.client()
 	c.declare(other, nil).publish(other, numbered(4)...)
-	check(m.t, c.Qos(2, 0, true))
+	must.Succeed(m.t, c.Qos(2, 0, true))
 	others, err := c.Consume(other, "other", false, false, false, false, nil)
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	next(m.t, others)
 	last := next(m.t, others)
 	in, err := c.Consume("ha", "worker", false, false, false, false, nil)
-	check(m.t, err)
+	must.Succeed(m.t, err)
 	readsNothing(m.t, in)
 	return worker{c, in}, last, others
 }
@@ -32,16 +34,16 @@ func TestWithheldMessagesUseUpNoAttempt(t *testing.T) {
 		n = byRole(n, "ha")
 		first := n[1].worker(1, 0)
 		first.gets("0")
-		check(t, first.Close())
+		must.Succeed(t, first.Close())
 		for _, m := range n[:2] {
 			w, _, _ := m.fullChannel("closed at " + m.config.Node)
-			check(t, w.Close())
+			must.Succeed(t, w.Close())
 			w, _, _ = m.fullChannel("cancelled at " + m.config.Node)
-			check(t, w.Cancel("worker", false))
+			must.Succeed(t, w.Cancel("worker", false))
 		}
 		w, _, _ := n[2].fullChannel("moved")
 		n[1].moveMaster("ha", n[1])
-		check(t, w.Close())
+		must.Succeed(t, w.Close())
 		time.Sleep(time.Second) // the count may be off for a message that is on its way back during a move
 		n[0].moveMaster("ha", n[0])
 		if got, want := countsOf(n[1].worker(1, 0), 3, 2), []int64{1, 0, 0}; !slices.Equal(got, want) {
@@ -56,9 +58,9 @@ func TestWithheldMessagesOfADeletedQueueTakeNoPrefetch(t *testing.T) {
 		c.declare("ha", nil).publish("ha", numbered(2)...)
 		_, last, others := n[0].fullChannel("other")
 		_, err := c.QueueDelete("ha", false, false, false)
-		check(t, err)
+		must.Succeed(t, err)
 		synctest.Wait()
-		check(t, last.Ack(true))
+		must.Succeed(t, last.Ack(true))
 		for _, want := range []string{"2", "3"} {
 			if got := string(next(t, others).Body); got != want {
 				t.Fatalf("the other consumer got %q, want %q", got, want)

@@ -5,6 +5,7 @@ import (
 
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/must"
 )
 
 // lastSent returns the last message of a type among the outputs since the last call.
@@ -24,9 +25,9 @@ func lastSent[M protocol.Message](r *rig) (last M) {
 
 func TestRefusedOrCancelledConsumerIsForgotten(t *testing.T) {
 	r := newRig(t, Config{})
-	r.receive(&protocol.Reply{ID: r.must(r.Consume(one, Consume{Tag: "refused"})), Code: protocol.ErrExclusiveConsumer})
+	r.receive(&protocol.Reply{ID: must.Value(r.Consume(one, Consume{Tag: "refused"}))(r.t), Code: protocol.ErrExclusiveConsumer})
 	id := r.consume(one, "cancelled")
-	call := r.must(r.Cancel(one, "cancelled"))
+	call := must.Value(r.Cancel(one, "cancelled"))(r.t)
 	if got := lastSent[*protocol.Call](r).Consumer.ID; got != id {
 		t.Errorf("the cancel names the consumer %d, want %d", got, id)
 	}
@@ -40,8 +41,8 @@ func TestRefusedOrCancelledConsumerIsForgotten(t *testing.T) {
 
 func TestPrefetchChangesOnlyThePendingCallOfItsConsumer(t *testing.T) {
 	r := newRig(t, Config{})
-	r.must(r.Consume(one, Consume{Tag: "a", Prefetch: 1}))
-	r.must(r.Consume(one, Consume{Tag: "b", Prefetch: 2}))
+	must.Value(r.Consume(one, Consume{Tag: "a", Prefetch: 1}))(r.t)
+	must.Value(r.Consume(one, Consume{Tag: "b", Prefetch: 2}))(r.t)
 	r.SetPrefetch(one, "a", 7)
 	if a, b := r.calls[0].Consumer.Prefetch, r.calls[1].Consumer.Prefetch; a != 7 || b != 2 {
 		t.Errorf("the calls have the prefetches %d and %d, want 7 and 2", a, b)
@@ -68,7 +69,7 @@ func TestCallWaitsForNoPublishThatIsAnswered(t *testing.T) {
 	}
 	r.answer(protocol.Result{Ref: 1, Last: 2})
 	r.Outputs()
-	call := r.must(r.Get(one, false))
+	call := must.Value(r.Get(one, false))(r.t)
 	r.receive(&protocol.Reply{ID: call, Get: &protocol.Deliver{}})
 	r.want("get", "replied")
 }
@@ -90,8 +91,8 @@ func TestDeliveryIsNamedByItsOriginAndItsEpoch(t *testing.T) {
 func TestOnlyAnotherNodeAsMasterCancelsTheConsumersThatAskedForIt(t *testing.T) {
 	r := newRig(t, Config{})
 	r.consume(one, "stays")
-	r.receive(&protocol.Reply{ID: r.must(r.Consume(one, Consume{Tag: "goes", CancelOnFailover: true}))})
-	r.must(r.Consume(one, Consume{Tag: "pending", CancelOnFailover: true}))
+	r.receive(&protocol.Reply{ID: must.Value(r.Consume(one, Consume{Tag: "goes", CancelOnFailover: true}))(r.t)})
+	must.Value(r.Consume(one, Consume{Tag: "pending", CancelOnFailover: true}))(r.t)
 	r.Outputs()
 	r.SetMaster(master, 2)
 	r.want("hello")

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/base/must"
 )
 
 func TestCreditGoesBackAtHalfTheWindow(t *testing.T) {
@@ -122,9 +123,9 @@ func TestClosingChannelStopsItsConsumersBeforeItsMessagesGoBack(t *testing.T) {
 	r := newRig(t, Config{})
 	r.deliverTo(r.consume(one, "t"), 1, 2, 3)
 	r.consume(two, "t")
-	r.must(r.Depth(two))
-	r.must(r.PrepareDelete(one, false, false))
-	r.must(r.Depth(one))
+	must.Value(r.Depth(two))(r.t)
+	must.Value(r.PrepareDelete(one, false, false))(r.t)
+	must.Value(r.Depth(one))(r.t)
 	r.Outputs()
 	r.CloseChannel(one)
 	r.want("grant 0/0", "return 1-3", "cancel", "abort")

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/base/must"
 )
 
 func (r *rig) wantBlocked(key Channel) {
@@ -23,7 +24,7 @@ func TestPublishesWaitForCredit(t *testing.T) {
 		r.want("attached", "origin 1", "publish 1.1 1.2")
 		r.receive(&protocol.Confirm{Credit: protocol.Credit{Count: 1, Bytes: 200}})
 		r.want("publish 1.3")
-		r.must(r.Depth(one))
+		must.Value(r.Depth(one))(r.t)
 		r.want("depth after 1.5")
 	}
 }
@@ -114,9 +115,9 @@ func TestMessagesForManyQueuesTakeTurns(t *testing.T) {
 	permits := &onePermit{}
 	r, wide := newRig(t, Config{FanOutPermits: permits}), sized(200)
 	wide.FansOut = true
-	r.must(r.Publish(one, wide))
+	must.Value(r.Publish(one, wide))(r.t)
 	r.publish(one, 200)
-	r.must(r.Publish(one, wide))
+	must.Value(r.Publish(one, wide))(r.t)
 	r.publish(one, 200)
 	r.want("origin 1", "publish 1.1 1.2")
 	r.relink()

@@ -9,6 +9,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/must"
 )
 
 var one, two = Channel{1, 1}, Channel{1, 2}
@@ -53,14 +54,6 @@ func (r *rig) relink() {
 	r.greetBack()
 }
 
-func (r *rig) must(id uint64, err error) uint64 {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	return id
-}
-
 // sized is a message that counts as so many bytes.
 func sized(size int) message.Message {
 	return message.Message{Body: make([]byte, size-protocol.Overhead)}
@@ -69,7 +62,7 @@ func sized(size int) message.Message {
 func (r *rig) publish(key Channel, sizes ...int) {
 	r.t.Helper()
 	for _, size := range sizes {
-		r.must(r.Publish(key, sized(size)))
+		must.Value(r.Publish(key, sized(size)))(r.t)
 	}
 }
 
@@ -78,7 +71,7 @@ func (r *rig) answer(results ...protocol.Result) { r.receive(&protocol.Confirm{R
 // consume makes a consumer that the master has admitted, and returns its ID.
 func (r *rig) consume(key Channel, tag string) uint64 {
 	r.t.Helper()
-	r.receive(&protocol.Reply{ID: r.must(r.Consume(key, Consume{Tag: tag}))})
+	r.receive(&protocol.Reply{ID: must.Value(r.Consume(key, Consume{Tag: tag}))(r.t)})
 	r.Outputs()
 	return r.ConsumerID(key, tag)
 }

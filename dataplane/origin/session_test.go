@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/base/must"
 )
 
 func TestNewSessionNamesEverythingInOrderAndInBatches(t *testing.T) {
@@ -21,7 +22,7 @@ func TestNewSessionNamesEverythingInOrderAndInBatches(t *testing.T) {
 	r.LinkDown(master)
 	r.Ack(one, ids[:1])
 	r.Requeue(one, ids[1:2])
-	r.must(r.Purge(two))
+	must.Value(r.Purge(two))(r.t)
 	r.relink()
 	r.want("origin 1 origin 2", "origin 3", "ack 1", "consumer a consumer b", "consumer c", "holds 2 holds 3", "holds 4", "return 2",
 		"attached", "purge after 2.1", "publish 1.1 2.1", "publish 3.1 1.2")
@@ -65,14 +66,14 @@ func TestWhatFailsWithoutAMaster(t *testing.T) {
 			r := newRig(t, Config{})
 			r.consume(one, "t")
 			r.publish(one, 200)
-			r.must(r.Depth(two))
+			must.Value(r.Depth(two))(r.t)
 			r.Outputs()
 			c.lose(r.Attachment, 0) // news of an earlier master
 			r.want()
 			c.lose(r.Attachment, 1)
 			r.want(c.atOnce...)
 			r.publish(one, 200)
-			r.must(r.Purge(two))
+			must.Value(r.Purge(two))(r.t)
 			r.receive(&protocol.Ready{})
 			r.want(c.later...)
 			if r.Attached() {
@@ -117,9 +118,9 @@ func TestMasterEndsOneConsumer(t *testing.T) {
 
 func TestAbandonedCallsAreUndone(t *testing.T) {
 	r := newRig(t, Config{})
-	r.Abandon(r.must(r.Consume(one, Consume{})))
-	r.Abandon(r.must(r.PrepareExpiry(one)))
-	get := r.must(r.Get(one, false))
+	r.Abandon(must.Value(r.Consume(one, Consume{}))(r.t))
+	r.Abandon(must.Value(r.PrepareExpiry(one))(r.t))
+	get := must.Value(r.Get(one, false))(r.t)
 	r.Abandon(get)
 	r.Abandon(get)
 	r.receive(&protocol.Reply{ID: get, Get: &protocol.Deliver{Items: []protocol.DeliverItem{{Position: protocol.Position{Epoch: 1, Seq: 5}}}}})

@@ -15,6 +15,7 @@ import (
 
 	"warren/integration/cluster"
 	"warren/integration/harness"
+	"warren/metadata/base/must"
 )
 
 // recordedEvents has a line for each header of the events that RabbitMQ 3.13.7 sends during playEvents. TestEventsOfRabbitMQ checks it.
@@ -45,20 +46,14 @@ var eventDifferences = regexp.MustCompile(`^(mqtt connection.\w+ (auth_mechanism
 
 // playEvents creates and removes one object of each kind, and returns the sorted headers of the events as lines.
 func playEvents(t *testing.T, address, mqtt, stomp string) []string {
-	must := func(_ any, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	uri := "amqp://guest:guest@" + address
 	_, observer := harness.ChannelTo(t, uri)
-	must(observer.QueueDeclare("events", false, false, true, false, nil))
+	must.Value(observer.QueueDeclare("events", false, false, true, false, nil))(t)
 	for _, kind := range []string{"connection", "channel", "consumer", "queue", "exchange", "binding"} {
-		must(nil, observer.QueueBind("events", kind+".*", "amq.rabbitmq.event", false, nil))
+		must.Succeed(t, observer.QueueBind("events", kind+".*", "amq.rabbitmq.event", false, nil))
 	}
 	deliveries, err := observer.Consume("events", "observer", true, false, false, false, nil)
-	must(nil, err)
+	must.Succeed(t, err)
 	log := eventLog{t: t, deliveries: deliveries, pids: map[string]string{}}
 	log.until("start", "consumer.created")
 	log.lines, log.pids = nil, map[string]string{}
@@ -67,23 +62,23 @@ func playEvents(t *testing.T, address, mqtt, stomp string) []string {
 		"connection_name": "till-3", "accent": "é \"a\"\n", "euro": "€", "bytes": []byte{255, 0}, "empty": "", "void": nil, "real": 2.0,
 		"nested": amqp.Table{"list": []any{"a", int32(2), true}},
 	}})
-	must(nil, err)
+	must.Succeed(t, err)
 	ch, err := conn.Channel()
-	must(nil, err)
+	must.Succeed(t, err)
 	match := amqp.Table{"x-match": "all"}
-	must(nil, ch.ExchangeDeclare("x", "headers", false, false, false, false, amqp.Table{"a": "b"}))
-	must(ch.QueueDeclare("q", true, false, false, false, amqp.Table{"x-max-length": int32(5)}))
-	must(nil, ch.QueueBind("q", "key", "x", false, match))
-	must(nil, ch.Qos(7, 0, false))
-	must(ch.Consume("q", "tag", false, false, false, false, amqp.Table{"x-priority": int32(1)}))
-	must(nil, ch.Cancel("tag", false))
-	must(nil, ch.QueueUnbind("q", "key", "x", match))
-	must(ch.QueueDelete("q", false, false, false))
-	must(nil, ch.ExchangeDelete("x", false, false))
+	must.Succeed(t, ch.ExchangeDeclare("x", "headers", false, false, false, false, amqp.Table{"a": "b"}))
+	must.Value(ch.QueueDeclare("q", true, false, false, false, amqp.Table{"x-max-length": int32(5)}))(t)
+	must.Succeed(t, ch.QueueBind("q", "key", "x", false, match))
+	must.Succeed(t, ch.Qos(7, 0, false))
+	must.Value(ch.Consume("q", "tag", false, false, false, false, amqp.Table{"x-priority": int32(1)}))(t)
+	must.Succeed(t, ch.Cancel("tag", false))
+	must.Succeed(t, ch.QueueUnbind("q", "key", "x", match))
+	must.Value(ch.QueueDelete("q", false, false, false))(t)
+	must.Succeed(t, ch.ExchangeDelete("x", false, false))
 	log.until("amqp", "exchange.deleted")
-	must(ch.QueueDeclare("own", false, false, true, false, nil))
-	must(nil, ch.Close())
-	must(nil, conn.Close())
+	must.Value(ch.QueueDeclare("own", false, false, true, false, nil))(t)
+	must.Succeed(t, ch.Close())
+	must.Succeed(t, conn.Close())
 	log.until("close", "channel.closed", "queue.deleted", "connection.closed")
 
 	for _, client := range []struct{ name, address, login, goodbye string }{
@@ -91,12 +86,12 @@ func playEvents(t *testing.T, address, mqtt, stomp string) []string {
 		{"stomp", stomp, "CONNECT\naccept-version:1.2\nlogin:guest\npasscode:guest\n\n\x00", "DISCONNECT\n\n\x00"},
 	} {
 		socket, err := net.Dial("tcp", client.address)
-		must(nil, err)
-		must(socket.Write([]byte(client.login)))
+		must.Succeed(t, err)
+		must.Value(socket.Write([]byte(client.login)))(t)
 		log.until(client.name, "connection.created")
-		must(socket.Write([]byte(client.goodbye)))
+		must.Value(socket.Write([]byte(client.goodbye)))(t)
 		log.until(client.name, "connection.closed")
-		must(nil, socket.Close())
+		must.Succeed(t, socket.Close())
 	}
 	slices.Sort(log.lines)
 	return log.lines

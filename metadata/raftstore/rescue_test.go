@@ -11,28 +11,23 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
 func TestRemainsMendOneBit(t *testing.T) {
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	dir, s := t.TempDir(), state.New()
 	command, err := state.Encode(&state.InitCluster{ID: "in-snapshot"}, state.Request{})
-	check(err)
+	must.Succeed(t, err)
 	s.Apply(1, command)
 	disk, err := OpenFiles(dir, hclog.NewNullLogger())
-	check(err)
+	must.Succeed(t, err)
 	_, transport := raft.NewInmemTransport("")
 	sink, err := disk.Create(1, 1, 1, raft.Configuration{}, 0, transport)
-	check(err)
-	check((&fsmSnapshot{s.Image()}).Persist(sink))
-	check((&checksummedDisk{Disk: disk}).StoreLogs([]*raft.Log{{Index: 2, Term: 1, Data: []byte("second"), Extensions: []byte("t1")}, {Index: 3, Term: 1, Data: []byte("third")}}))
-	check(errors.Join(disk.Applied(3), disk.Close()))
+	must.Succeed(t, err)
+	must.Succeed(t, (&fsmSnapshot{s.Image()}).Persist(sink))
+	must.Succeed(t, (&checksummedDisk{Disk: disk}).StoreLogs([]*raft.Log{{Index: 2, Term: 1, Data: []byte("second"), Extensions: []byte("t1")}, {Index: 3, Term: 1, Data: []byte("third")}}))
+	must.Succeed(t, errors.Join(disk.Applied(3), disk.Close()))
 
 	snapshot := filepath.Join("snapshots", sink.ID())
 	for _, tc := range []struct{ file, was, now, want string }{
@@ -47,8 +42,8 @@ func TestRemainsMendOneBit(t *testing.T) {
 	} {
 		path := filepath.Join(dir, tc.file)
 		whole, err := os.ReadFile(path)
-		check(err)
-		check(os.WriteFile(path, bytes.ReplaceAll(whole, []byte(tc.was), []byte(tc.now)), 0o600))
+		must.Succeed(t, err)
+		must.Succeed(t, os.WriteFile(path, bytes.ReplaceAll(whole, []byte(tc.was), []byte(tc.now)), 0o600))
 		r := SalvageMetadata(dir)
 		got := r.Base.ClusterID()
 		for _, e := range r.Entries {
@@ -57,6 +52,6 @@ func TestRemainsMendOneBit(t *testing.T) {
 		if got := fmt.Sprintf("%s, %d lost", got, r.Lost); got != tc.want || !bytes.Contains(whole, []byte(tc.was)) {
 			t.Errorf("%q leaves %s", tc, got)
 		}
-		check(os.WriteFile(path, whole, 0o600))
+		must.Succeed(t, os.WriteFile(path, whole, 0o600))
 	}
 }

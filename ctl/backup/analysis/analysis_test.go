@@ -10,16 +10,10 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/catalog"
 	"warren/dataplane/base/info"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // metadata are those of one node with the queues "from" and "to", after some commands.
 func metadata(t *testing.T, commands ...state.Command) *state.State {
@@ -31,7 +25,7 @@ func metadata(t *testing.T, commands ...state.Command) *state.State {
 		&state.DeclareQueue{Vhost: "/", Name: "to", Durable: true},
 	}, commands...) {
 		_, err := trial.Do(c)
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	return trial.State()
 }
@@ -45,21 +39,21 @@ func policyFor(queue, definition string) admin.Definition {
 func analyse(t *testing.T, s *state.State, to info.Figures, policies ...admin.Definition) admin.BackupDefineResult {
 	vhost := admin.Definition{Section: admin.SectionVHosts, JSON: `{"name":"/"}`}
 	objects, _, err := catalog.FromDefinitions(append([]admin.Definition{vhost}, policies...), "old")
-	must(t, err)
+	must.Succeed(t, err)
 	request := admin.BackupDefinitions{Senders: []admin.QueueName{{VHost: "/", Name: "from"}}}
 	request.Packed, err = catalog.Pack(objects)
-	must(t, err)
+	must.Succeed(t, err)
 	request.Origins, err = catalog.Pack([]catalog.Object{{Kind: catalog.Queue, VHost: "/", Name: "from"}})
-	must(t, err)
+	must.Succeed(t, err)
 	var c Cluster
 	c.Figures = func(_ context.Context, all []*state.Queue, row func(*state.Queue, info.Figures) error) (bool, error) {
 		for _, q := range all {
-			must(t, row(q, map[string]info.Figures{"from": {Known: true}, "to": to}[q.Name]))
+			must.Succeed(t, row(q, map[string]info.Figures{"from": {Known: true}, "to": to}[q.Name]))
 		}
 		return true, nil
 	}
 	out, _, err := c.Analyse(t.Context(), s.Image(), request)
-	must(t, err)
+	must.Succeed(t, err)
 	return out
 }
 

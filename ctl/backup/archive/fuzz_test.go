@@ -16,6 +16,7 @@ import (
 	"warren/ctl/backup/catalog"
 	"warren/dataplane/message"
 	"warren/dataplane/mirror/snapshot"
+	"warren/metadata/base/must"
 )
 
 const (
@@ -95,7 +96,7 @@ func FuzzManifest(f *testing.F) {
 		defer limitAllocation(t, len(body))()
 		text := fmt.Appendf(nil, `{"format":%d,"sha256":%q,"backup":%s}`, Format, checksum(body), body)
 		for _, file := range manifestFiles(fuzzID) {
-			must(t, os.WriteFile(d.join(file), text, 0o600))
+			must.Succeed(t, os.WriteFile(d.join(file), text, 0o600))
 		}
 		b, _, err := d.Load(fuzzID)
 		if err != nil {
@@ -106,13 +107,13 @@ func FuzzManifest(f *testing.F) {
 		}
 		found := verify(t, d)
 		sizes, err := d.DataFiles()
-		must(t, err)
+		must.Succeed(t, err)
 		if lacks := b.CheckFileSizes(sizes); lacks != nil && len(found.Damaged) == 0 {
 			t.Errorf("%v, but Verify finds no damage", lacks)
 		}
-		must(t, d.Commit(b))
+		must.Succeed(t, d.Commit(b))
 		again, _, err := d.Load(fuzzID)
-		must(t, err)
+		must.Succeed(t, err)
 		sameQueue := func(a, b Queue) bool { return a.Name == b.Name && a.ID == b.ID && a.Messages() == b.Messages() }
 		if !slices.EqualFunc(b.Queues, again.Queues, sameQueue) || b.Bytes() != again.Bytes() || !bytes.Equal(b.Catalog, again.Catalog) {
 			t.Errorf("%+v is read back as %+v", b, again)
@@ -137,7 +138,7 @@ func FuzzDataFile(f *testing.F) {
 		if wellFormed {
 			file = dataFile(records, indexText)
 		}
-		must(t, os.WriteFile(d.join(dataDir, fuzzFile), file, 0o600))
+		must.Succeed(t, os.WriteFile(d.join(dataDir, fuzzFile), file, 0o600))
 		index, err := d.ReadIndex(fuzzFile)
 		if err != nil && !errors.As(err, new(*DamageError)) {
 			t.Fatalf("an error of no documented kind: %v", err)

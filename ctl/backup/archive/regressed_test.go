@@ -3,6 +3,8 @@ package archive
 import (
 	"slices"
 	"testing"
+
+	"warren/metadata/base/must"
 )
 
 func TestOldDisksDisplaceNoBetterBackup(t *testing.T) {
@@ -25,14 +27,14 @@ func TestOldDisksDisplaceNoBetterBackup(t *testing.T) {
 				b.FromData, b.Index = true, 9
 				c.rescue(b)
 			}
-			must(t, d.Commit(b))
+			must.Succeed(t, d.Commit(b))
 			all = append(all, b)
 		}
 		if got := d.FindEarlierAhead(all[2], nil); (got != nil) != c.regressed {
 			t.Errorf("%s: regressed is %v", name, got)
 		}
 		p, err := d.PruneTo(Retention{Keep: 1, DropLostQueues: true})
-		must(t, err)
+		must.Succeed(t, err)
 		if slices.Contains(p.Removed, all[0].ID) == c.regressed {
 			t.Errorf("%s: prune has removed %v of %s, %s and %s", name, p.Removed, all[0].ID, all[1].ID, all[2].ID)
 		}

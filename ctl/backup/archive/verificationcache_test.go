@@ -6,21 +6,23 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"warren/metadata/base/must"
 )
 
 // reopen forgets what the directory has checked, as the next command does.
 func reopen(t *testing.T, d *Dir) *Dir {
 	other, err := Open(d.path)
-	must(t, err)
-	must(t, other.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, other.Close())
 	return other
 }
 
 func harm(t *testing.T, d *Dir, b Block) {
 	f, err := os.OpenFile(d.join(dataDir, b.File), os.O_WRONLY, 0)
-	must(t, err)
+	must.Succeed(t, err)
 	_, err = f.WriteAt([]byte("rot"), b.Offset)
-	must(t, errors.Join(err, f.Close()))
+	must.Succeed(t, errors.Join(err, f.Close()))
 }
 
 // A file that rots leaves no trace in the file system. Here its stamp is taken after the damage.
@@ -29,9 +31,9 @@ func TestAStampHoldsForAWhile(t *testing.T) {
 	b := write(t, d)
 	block := b.Queues[0].Blocks[0]
 	harm(t, d, block)
-	must(t, d.Commit(b))
+	must.Succeed(t, d.Commit(b))
 	later := time.Now().Add(time.Second)
-	must(t, os.Chtimes(d.join(manifestFiles(b.ID)[0]), later, later))
+	must.Succeed(t, os.Chtimes(d.join(manifestFiles(b.ID)[0]), later, later))
 	fresh := b.Verified[block.File]
 	check := func(stamp VerificationStamp) error {
 		next := reopen(t, d)
@@ -49,7 +51,7 @@ func TestAStampHoldsForAWhile(t *testing.T) {
 		"before a write":  func(s *VerificationStamp) { s.Changed-- },
 	} {
 		now, err := fileStateOf(d.join(dataDir, block.File))
-		must(t, err)
+		must.Succeed(t, err)
 		stamp := VerificationStamp{fresh.At, now}
 		change(&stamp)
 		if !errors.As(check(stamp), new(*DamageError)) {
@@ -71,7 +73,9 @@ func TestPruneCountsOnlyWhatCanBeRestored(t *testing.T) {
 	anew := func(_ *testing.T, _ *Dir, b *Backup) { b.Queues[0].ID = 2 }
 	empty := func(_ *testing.T, _ *Dir, b *Backup) { b.Queues[0].Blocks = nil }
 	whole := func(*testing.T, *Dir, *Backup) {}
-	gone := func(t *testing.T, d *Dir, b *Backup) { must(t, os.Remove(d.join(dataDir, b.Queues[0].Blocks[0].File))) }
+	gone := func(t *testing.T, d *Dir, b *Backup) {
+		must.Succeed(t, os.Remove(d.join(dataDir, b.Queues[0].Blocks[0].File)))
+	}
 	successor := func(_ *testing.T, _ *Dir, b *Backup) { b.Cluster = "new" }
 	type nights = []func(*testing.T, *Dir, *Backup)
 	for name, c := range map[string]struct {
@@ -93,13 +97,13 @@ func TestPruneCountsOnlyWhatCanBeRestored(t *testing.T) {
 		for i, night := range c.nights {
 			b := write(t, d)
 			night(t, d, b)
-			must(t, d.Commit(b))
+			must.Succeed(t, d.Commit(b))
 			if slices.Contains(c.kept, i) {
 				want = append(want, b.ID)
 			}
 		}
 		_, err := d.PruneTo(c.retention)
-		must(t, err)
+		must.Succeed(t, err)
 		if got, _ := d.IDs(); !slices.Equal(got, want) {
 			t.Errorf("%s: kept %v, want %v", name, got, want)
 		}
@@ -110,7 +114,7 @@ func TestPruneCountsOnlyWhatCanBeRestored(t *testing.T) {
 func TestAFileMustHaveTheBlocksOfTheManifest(t *testing.T) {
 	d := newDir(t)
 	block := write(t, d).Queues[0].Blocks[0]
-	must(t, reopen(t, d).Check(block, VerificationTTL))
+	must.Succeed(t, reopen(t, d).Check(block, VerificationTTL))
 	block.CRC++
 	next := reopen(t, d)
 	if err := next.Check(block, VerificationTTL); !errors.Is(err, errOtherFile) || len(next.trust.stamps) > 0 {

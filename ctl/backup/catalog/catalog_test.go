@@ -7,15 +7,9 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
 	"warren/dataplane/broker/declare"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // cluster returns the metadata of one node with some feature flags after some commands.
 func cluster(t *testing.T, features []string, cmds ...state.Command) *state.State {
@@ -25,7 +19,7 @@ func cluster(t *testing.T, features []string, cmds ...state.Command) *state.Stat
 		&state.NodeUp{Node: "n", Incarnation: 1, Versions: state.Versions{Features: features}},
 	}, cmds...) {
 		_, err := trial.Do(cmd)
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	return trial.State()
 }
@@ -33,11 +27,11 @@ func cluster(t *testing.T, features []string, cmds ...state.Command) *state.Stat
 // restore passes the objects of one cluster, packed, to another's check.
 func restore(t *testing.T, from, to *state.State, quotas state.Quotas, extra ...Object) check.Result {
 	objects, err := Export(from)
-	must(t, err)
+	must.Succeed(t, err)
 	packed, err := Pack(append(objects, extra...))
-	must(t, err)
+	must.Succeed(t, err)
 	objects, err = Unpack(packed)
-	must(t, err)
+	must.Succeed(t, err)
 	return check.Restore(AsRestorables(objects), to.Image(), quotas, check.Options{Node: declare.Node{Name: "n"}})
 }
 
@@ -66,7 +60,7 @@ func TestFormerSourcesStillGuardAShovelsQueue(t *testing.T) {
 func TestWhatAClusterCannotHoldIsNamedWithTheCure(t *testing.T) {
 	from := cluster(t, state.SupportedFeatures(), &state.PutVhost{Name: "second"}, &state.DeclareQueue{Vhost: "/", Name: "plain"})
 	deletion, err := state.Encode(&state.DeleteVhost{Name: "/"}, state.Request{})
-	must(t, err)
+	must.Succeed(t, err)
 	r := restore(t, from, cluster(t, state.SupportedFeatures()), state.Quotas{Vhosts: 1},
 		Object{Kind: "novelty", Commands: [][]byte{deletion}})
 	for _, want := range []string{"vhost_max", "this version cannot read it"} {
@@ -85,7 +79,7 @@ func TestShovelOfOldDefinitionsKeepsThePlainSite(t *testing.T) {
 		{Section: admin.SectionParameters, JSON: `{"vhost":"v","component":"shovel","name":"s",` +
 			`"value":{"src-uri":"amqp://far","src-exchange":"x","dest-uri":"amqp://"}}`},
 	}, "rabbit@old")
-	must(t, err)
+	must.Succeed(t, err)
 	if set, ok := command[*state.SetParameter](objects[len(objects)-1]); !ok || set.Site != "rabbit@old" {
 		t.Errorf("got %+v", set)
 	}
@@ -97,7 +91,7 @@ func TestDefinitionsBeyondTheirLimitAreConverted(t *testing.T) {
 		{Section: admin.SectionParameters, JSON: `{"vhost":"v","component":"vhost-limits","name":"limits","value":{"max-queues":0}}`},
 		{Section: admin.SectionQueues, JSON: `{"vhost":"v","name":"q","durable":true,"type":"classic","arguments":{}}`},
 	}, "old")
-	must(t, err)
+	must.Succeed(t, err)
 	if len(lost) > 0 || len(objects) != 3 || objects[1].Kind != Queue || objects[2].Kind != VHostLimits {
 		t.Errorf("got %+v, and lost %q", objects, lost)
 	}

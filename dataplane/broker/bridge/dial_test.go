@@ -20,20 +20,21 @@ import (
 
 	"warren/dataplane/broker/brokertest"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 )
 
 func uri(t *testing.T, text string) parameter.URI {
 	t.Helper()
 	u, err := parameter.ParseURI(text)
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	return u
 }
 
 // listening is a broker on the loopback interface, in real time.
 func listening(t *testing.T, secure *tls.Config) (b *bt.Broker, address string) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	if secure != nil {
 		ln = tls.NewListener(ln, secure)
 	}
@@ -49,7 +50,7 @@ func TestDial(t *testing.T) {
 	b, address := listening(t, nil)
 	d := Dialer{Product: "Warren", Properties: map[string]any{"purpose": "moving"}}
 	c, err := d.Dial(t.Context(), uri(t, "amqp://guest:"+bt.Password+"@"+address+"/%2f"), "other", "Shovel s")
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	defer c.Close()
 	brokertest.Until(t, "the connection is listed", func() bool { return len(b.Connections()) > 0 })
 	for _, want := range []string{"product:Warren", "purpose:moving", "connection_name:Shovel s"} {
@@ -100,10 +101,10 @@ func certificate(t *testing.T) (cert tls.Certificate, certFile, keyFile string) 
 	defer s.Close()
 	cert = s.TLS.Certificates[0]
 	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	write := func(kind string, der []byte) string {
 		path := filepath.Join(t.TempDir(), "file.pem")
-		bt.Check(t, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
+		must.Succeed(t, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
 		return path
 	}
 	return cert, write("CERTIFICATE", cert.Certificate[0]), write("PRIVATE KEY", key)
@@ -111,12 +112,12 @@ func certificate(t *testing.T) (cert tls.Certificate, certFile, keyFile string) 
 
 func encrypted(t *testing.T, keyFile, password string) string {
 	text, err := os.ReadFile(keyFile)
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	block, _ := pem.Decode(text)
 	//lint:ignore SA1019 operators still have such files
 	block, err = x509.EncryptPEMBlock(rand.Reader, block.Type, block.Bytes, []byte(password), x509.PEMCipherAES256)
-	bt.Check(t, err)
-	bt.Check(t, os.WriteFile(keyFile+".locked", pem.EncodeToMemory(block), 0o600))
+	must.Succeed(t, err)
+	must.Succeed(t, os.WriteFile(keyFile+".locked", pem.EncodeToMemory(block), 0o600))
 	return keyFile + ".locked"
 }
 
@@ -124,7 +125,7 @@ func TestConnectionOptions(t *testing.T) {
 	b, address := listening(t, nil)
 	text := "amqp://guest:" + bt.Password + "@" + address + "?heartbeat=3&frame_max=8192&channel_max=7&auth_mechanism=amqplain"
 	c, err := Dialer{}.Dial(t.Context(), uri(t, text), "/", "")
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	defer c.Close()
 	brokertest.Until(t, "the connection is listed", func() bool { return len(b.Connections()) > 0 })
 	got := b.Connections()[0]
@@ -171,8 +172,8 @@ func TestTLS(t *testing.T) {
 func TestConnect(t *testing.T) {
 	_, address := listening(t, nil)
 	nc, err := Network(nil).Connect(t.Context(), "amqp://"+address)
-	bt.Check(t, err)
-	bt.Check(t, nc.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, nc.Close())
 	_, err = Network(nil).Connect(t.Context(), "amqp://u:secret@h:port")
 	bt.Says(t, err, "amqp://h:port is not a valid")
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 )
 
@@ -14,9 +15,9 @@ import (
 func TestFilesOfAURIAreBounded(t *testing.T) {
 	dir := t.TempDir()
 	large, fifo := filepath.Join(dir, "large"), filepath.Join(dir, "fifo")
-	bt.Check(t, os.WriteFile(large, nil, 0o600))
-	bt.Check(t, os.Truncate(large, 2<<30))
-	bt.Check(t, syscall.Mkfifo(fifo, 0o600))
+	must.Succeed(t, os.WriteFile(large, nil, 0o600))
+	must.Succeed(t, os.Truncate(large, 2<<30))
+	must.Succeed(t, syscall.Mkfifo(fifo, 0o600))
 	for file, want := range map[string]string{large: "larger than 4 MiB", fifo: "not a regular file", dir: "not a regular file"} {
 		for _, o := range []parameter.Options{{CACertFile: file}, {CertFile: file, KeyFile: file}} {
 			_, err := TLSConfig(o)

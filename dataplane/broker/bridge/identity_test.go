@@ -5,16 +5,17 @@ import (
 	"testing/synctest"
 
 	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 )
 
 // withQueue connects to a broker, and declares "q" there.
 func withQueue(t *testing.T, b *bt.Broker) *Connection {
 	c, err := Dialer{Local: bt.Local(b)}.Dial(t.Context(), parameter.URI{IsLocal: true}, "/", "test")
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(c.Close)
 	_, err = c.EnsureQueue("q", false, nil)
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	return c
 }
 

@@ -15,6 +15,7 @@ import (
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
+	"warren/metadata/base/must"
 )
 
 // move is a flow from the queue q of one broker, which drops what it gets back twice, to that of another.
@@ -110,7 +111,7 @@ func TestCountIsMovedInOrder(t *testing.T) {
 			many := strings.Repeat("abcdefg", 100)
 			m.Mode, m.Count, m.Window = mode, int64(len(many)), 100
 			m.start(many + "xyz")
-			bt.Check(t, m.end())
+			must.Succeed(t, m.end())
 			m.hold("xyz", many)
 			if m.moved != len(many) {
 				t.Errorf("mode %d: %d of %d were counted", mode, m.moved, len(many))
@@ -168,7 +169,7 @@ func TestFullDestination(t *testing.T) {
 		}
 		m.hold("", "")
 		_, why := m.told()
-		bt.Check(t, why)
+		must.Succeed(t, why)
 	})
 }
 
@@ -336,7 +337,7 @@ func TestIdle(t *testing.T) {
 		bt.Pass(time.Minute)
 		m.to.Get("q")
 		bt.Pass(lastRetry)
-		bt.Check(t, m.end())
+		must.Succeed(t, m.end())
 		m.hold("", "b")
 	})
 }
@@ -348,7 +349,7 @@ func TestCountUsesUpNoDeliveries(t *testing.T) {
 		m.start("abcde")
 		m.hold("", "abcde")
 		m.from.Publish("", "q", "fghi")
-		bt.Check(t, m.end())
+		must.Succeed(t, m.end())
 		m.hold("hi", "abcdefg")
 		if m.from.Get("q").Redelivered {
 			t.Error("a message beyond the count was delivered")

@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/broker/brokertest"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door/amqp/amqpclient"
+	"warren/metadata/base/must"
 )
 
 // ackCounter counts the frames basic.ack that a client writes.
@@ -31,23 +32,23 @@ func TestRedeliveriesOfRabbitMQAreAcknowledgedOneByOne(t *testing.T) {
 		to.Declare("q", nil)
 		ch, consumer := from.Channel()
 		_, err := ch.Consume("q", "", false, false, false, false, nil)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		from.Publish("", "q", bodies)
-		bt.Check(t, consumer.Close())
+		must.Succeed(t, consumer.Close())
 
 		pipe, err := bt.Local(from)(t.Context(), "", "")
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		wire := &ackCounter{Conn: pipe}
 		conn, err := amqpclient.Connect(wire, amqpclient.Login{VHost: "/", Mechanisms: []string{"EXTERNAL"}, Local: true})
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		defer conn.Close(time.Second)
 		source, err := conn.Channel()
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		flow := Flow{
 			Source: source, Queue: "q", Open: to.Outbound().Connection().Channel, Window: len(bodies), Count: int64(len(bodies)),
 			Address: func(d *amqpclient.Delivery) OutgoingMessage { return OutgoingMessage{Content: d.Content} }, OnMoved: func(int) {}, OnRefused: func(error) {},
 		}
-		bt.Check(t, flow.Run(t.Context()))
+		must.Succeed(t, flow.Run(t.Context()))
 		to.Holds("q", bodies)
 		bt.Settle()
 		if acks := wire.acks.Load(); acks != int64(len(bodies)) {

@@ -13,6 +13,7 @@ import (
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/amqpclient"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 )
 
@@ -21,10 +22,10 @@ func withLargeMessages(t *testing.T, test func(t *testing.T, m *move, budget *am
 	withMove(t, nil, func(t *testing.T, m *move) {
 		budget := &amqpclient.Budget{Pool: memory.NewPool(4 << 20)}
 		c, err := Dialer{Local: throughBuffer(t, m.from), Budget: budget}.Dial(t.Context(), parameter.URI{IsLocal: true}, "/", "")
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		t.Cleanup(c.Close)
 		m.Source, err = c.Channel()
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		for i := range 20 {
 			m.from.Send(amqpclient.Content{RoutingKey: "q", Body: slices.Repeat([]byte{'a' + byte(i)}, 400<<10)})
 		}

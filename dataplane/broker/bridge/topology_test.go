@@ -11,6 +11,7 @@ import (
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/amqpclient"
+	"warren/metadata/base/must"
 )
 
 func TestEnsureQueue(t *testing.T) {
@@ -24,7 +25,7 @@ func TestEnsureQueue(t *testing.T) {
 		_, err = c.EnsureQueue(strings.Repeat("q", 256), false, nil)
 		bt.Says(t, err, "more than 255 bytes")
 		_, err = c.EnsureQueue("q", false, map[string]any{"x-max-length": json.Number("2")})
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		b.Publish("", "q", "abc")
 		if q, err := c.EnsureQueue("q", false, nil); err != nil || q.Messages != 2 {
 			t.Errorf("a queue that is there with other arguments: %+v, %v", q, err)

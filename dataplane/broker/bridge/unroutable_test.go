@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 )
 
@@ -47,10 +48,10 @@ func (m *move) keepUnroutable() (*amqpclient.Budget, *testDisk, *atomic.Int64) {
 	disk, published := &testDisk{dir: m.t.TempDir()}, &atomic.Int64{}
 	budget := &amqpclient.Budget{Pool: memory.NewPool(4 << 20), Spool: disk}
 	c, err := Dialer{Local: bt.Local(m.from), Budget: budget}.Dial(m.t.Context(), parameter.URI{IsLocal: true}, "/", "")
-	bt.Check(m.t, err)
+	must.Succeed(m.t, err)
 	m.t.Cleanup(c.Close)
 	m.Source, err = c.Channel()
-	bt.Check(m.t, err)
+	must.Succeed(m.t, err)
 	m.to.Bind("q", "amq.topic", "g")
 	m.Unroutable, m.Sizes, m.Progress = KeepUnroutable, &SizeEstimator{}, DiscardProgress()
 	m.Progress.Set(Running)

@@ -18,17 +18,15 @@ import (
 	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/broker/auth/accounts"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/broker/brokertest/nodetest"
 	"warren/dataplane/broker/clients/session"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/host/machine"
-	"warren/dataplane/broker/queues/queueproxy"
-	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/door"
 	"warren/dataplane/link"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
-	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 
@@ -53,27 +51,8 @@ func newRig(t *testing.T) *rig {
 	log := slog.New(slog.DiscardHandler)
 	ctx, cancel := context.WithCancel(context.Background())
 	var tasks sync.WaitGroup
-	start := func(f func()) { tasks.Go(f) }
-
-	var proxies *queueproxy.Table
-	r.queues = brokertest.NewQueues(r.meta, func(from protocol.NodeID, id backingqueue.ID, m protocol.Message) {
-		proxies.Receive(from, id, m)
-	})
-	self := protocol.NodeID{Name: brokertest.Self, Incarnation: 1}
-	proxies = queueproxy.New(ctx, queueproxy.Config{Self: self, Node: r.queues, Go: start})
-	routes := routing.New(log)
-	r.meta.View(routes.Reload)
-	r.meta.Follow(func(_ uint64, changes []state.Change) {
-		for _, c := range changes {
-			routes.Apply(c)
-			switch c.Kind {
-			case state.QueueCreated, state.QueueChanged:
-				proxies.QueueChanged(c.Queue)
-			case state.QueueDeleted:
-				proxies.QueueDeleted(backingqueue.ID(c.OldQueue.ID))
-			}
-		}
-	})
+	n := nodetest.New(ctx, r.meta, tasks.Go)
+	r.queues = n.Queues
 	r.cluster = &Cluster{
 		Self: brokertest.Self, Links: r.links, Log: log, Nodes: func() []string { return []string{brokertest.Self, "rabbit@b"} },
 		Reachable: func(string) bool { return r.links.other.Load() != nil },
@@ -95,9 +74,10 @@ func newRig(t *testing.T) *rig {
 	server := AMQPConfig(config.Default())
 	server.RefusalDelay, server.Logger = time.Millisecond, log
 	r.server = New(ctx, Config{
-		Self: self, Log: log, AMQP: server, Listeners: listeners, Cluster: r.cluster, Node: node{r}, Go: start,
+		Self: n.Self, Log: log, AMQP: server, Listeners: listeners, Cluster: r.cluster, Node: node{r}, Go: tasks.Go,
 		Sessions: session.New(session.Config{
-			Log: log, Self: self, Node: node{r}, Routes: routes, Queues: proxies, Declare: declare.Node{Name: self.Name}, ConsumerWindow: 10, Traffic: traffic.NewRegistry(),
+			Log: log, Self: n.Self, Node: node{r}, Routes: n.Routes, Queues: n.Proxies, Declare: declare.Node{Name: n.Self.Name},
+			ConsumerWindow: 10, Traffic: traffic.NewRegistry(),
 		}),
 		Accounts: checker, LoopbackUsers: []string{"local"},
 		Fail: func(err error) {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/base/must"
 )
 
 func TestPublishAndConsume(t *testing.T) {
@@ -17,7 +19,7 @@ func TestPublishAndConsume(t *testing.T) {
 	c := dial(t, addr)
 	ch := open(t, c)
 	declare(t, ch, "q")
-	ds := must(ch.Consume("q", "tag", false, false, false, false, nil))(t)
+	ds := must.Value(ch.Consume("q", "tag", false, false, false, false, nil))(t)
 	big := bytes.Repeat([]byte("0123456789"), 100_000) // several frames
 	sent := []rabbit.Publishing{
 		{Body: []byte("hello"), DeliveryMode: 2, Priority: 7, MessageId: "m1", Headers: rabbit.Table{"n": int32(5), "t": rabbit.Table{"x": "y"}}},
@@ -53,7 +55,7 @@ func TestPublishAndConsume(t *testing.T) {
 		t.Fatal(err)
 	}
 	ch = open(t, c)
-	if q := must(ch.QueueDeclarePassive("q", false, false, false, false, nil))(t); q.Messages != 0 || q.Consumers != 0 {
+	if q := must.Value(ch.QueueDeclarePassive("q", false, false, false, false, nil))(t); q.Messages != 0 || q.Consumers != 0 {
 		t.Errorf("left: %+v", q)
 	}
 }
@@ -104,7 +106,7 @@ func TestGetAndUnackedRequeuedOnClose(t *testing.T) {
 	if err := ch.Reject(d.DeliveryTag, false); err != nil {
 		t.Fatal(err)
 	}
-	if n := must(ch.QueuePurge("q", false))(t); n != 1 {
+	if n := must.Value(ch.QueuePurge("q", false))(t); n != 1 {
 		t.Errorf("purged %d", n)
 	}
 }
@@ -124,7 +126,7 @@ func TestDeclarations(t *testing.T) {
 	if err := ch.ExchangeDeclare("amq.direct", "direct", true, false, false, false, nil); err != nil {
 		t.Fatalf("a predeclared exchange again: %v", err)
 	}
-	q := must(ch.QueueDeclare("", false, true, true, false, nil))(t)
+	q := must.Value(ch.QueueDeclare("", false, true, true, false, nil))(t)
 	if !strings.HasPrefix(q.Name, "amq.gen-") {
 		t.Errorf("server-named queue is %q", q.Name)
 	}
@@ -341,7 +343,7 @@ func TestNackFromBackend(t *testing.T) {
 	if err := ch.Confirm(false); err != nil {
 		t.Fatal(err)
 	}
-	d := must(ch.PublishWithDeferredConfirmWithContext(t.Context(), "", "q", false, false, rabbit.Publishing{}))(t)
+	d := must.Value(ch.PublishWithDeferredConfirmWithContext(t.Context(), "", "q", false, false, rabbit.Publishing{}))(t)
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	if ok, err := d.WaitContext(ctx); ok || err != nil {
@@ -355,7 +357,7 @@ func TestConsumerCancelledByServer(t *testing.T) {
 	ch := open(t, dial(t, addr))
 	declare(t, ch, "q")
 	cancelled := ch.NotifyCancel(make(chan string, 1))
-	ds := must(ch.Consume("q", "tag", false, false, false, false, nil))(t)
+	ds := must.Value(ch.Consume("q", "tag", false, false, false, false, nil))(t)
 	b.deleteQueue("q")
 	if tag := next(t, "cancel", cancelled); tag != "tag" {
 		t.Errorf("cancelled %q", tag)
@@ -380,13 +382,13 @@ func TestPrefetch(t *testing.T) {
 			if err := ch.Qos(2, 0, global); err != nil {
 				t.Fatal(err)
 			}
-			ds := must(ch.Consume("q", "", false, false, false, false, nil))(t)
+			ds := must.Value(ch.Consume("q", "", false, false, false, false, nil))(t)
 			for range 5 {
 				publish(t, ch, "", "q", rabbit.Publishing{})
 			}
 			next(t, "first", ds)
 			d := next(t, "second", ds)
-			if left := must(ch.QueueDeclarePassive("q", false, false, false, false, nil))(t).Messages; left != 3 {
+			if left := must.Value(ch.QueueDeclarePassive("q", false, false, false, false, nil))(t).Messages; left != 3 {
 				t.Errorf("%d ready, want 3", left)
 			}
 			if err := d.Ack(true); err != nil {

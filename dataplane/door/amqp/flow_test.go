@@ -21,6 +21,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/codec"
 	"warren/dataplane/message"
+	"warren/metadata/base/must"
 )
 
 // pipe starts a connection over net.Pipe and does the handshake, for tests in a bubble of time.
@@ -175,7 +176,7 @@ func TestSlowReaderHoldsUpNobody(t *testing.T) {
 	slow.send(1, &codec.BasicConsume{Queue: "q", NoAck: true})
 	expect[*codec.BasicConsumeOk](slow)
 	const n, size = 400, 100_000
-	ds := must(ch.Consume("q", "", true, false, false, false, nil))(t)
+	ds := must.Value(ch.Consume("q", "", true, false, false, false, nil))(t)
 	got := make(chan int)
 	go func() {
 		i := 0
@@ -386,7 +387,7 @@ func TestManyClients(t *testing.T) {
 		if err := out.Qos(20, 0, false); err != nil {
 			t.Fatal(err)
 		}
-		ds := must(out.Consume("q", fmt.Sprint("c", i), false, false, false, false, nil))(t)
+		ds := must.Value(out.Consume("q", fmt.Sprint("c", i), false, false, false, false, nil))(t)
 		consumers.Go(func() {
 			n := 0
 			for d := range ds {

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"warren/dataplane/door"
+	"warren/metadata/base/must"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -71,19 +72,9 @@ func open(t testing.TB, c *rabbit.Connection) *rabbit.Channel {
 	return ch
 }
 
-func must[T any](v T, err error) func(testing.TB) T {
-	return func(t testing.TB) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return v
-	}
-}
-
 func declare(t testing.TB, ch *rabbit.Channel, name string) {
 	t.Helper()
-	must(ch.QueueDeclare(name, false, false, false, false, nil))(t)
+	must.Value(ch.QueueDeclare(name, false, false, false, false, nil))(t)
 }
 
 func publish(t testing.TB, ch *rabbit.Channel, exchange, key string, p rabbit.Publishing) {

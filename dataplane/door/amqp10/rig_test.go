@@ -6,6 +6,7 @@ import (
 	"warren/dataplane/broker/brokertest"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/message/amqp10wire"
+	"warren/metadata/base/must"
 )
 
 // rig is a broker in memory with the queue q.
@@ -35,7 +36,7 @@ func (b rig) next(c *bt.Frames) *amqp10wire.Message {
 	b.t.Helper()
 	bt.Hear[*amqp10wire.Transfer](c)
 	m, err := amqp10wire.ParseMessage(c.Payload)
-	bt.Check(b.t, err)
+	must.Succeed(b.t, err)
 	return m
 }
 

@@ -15,14 +15,8 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/store"
+	"warren/metadata/base/must"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // tapped is a real store with a tap.
 type tapped struct {
@@ -33,10 +27,10 @@ type tapped struct {
 
 func newTapped(t *testing.T) *tapped {
 	s, err := store.Open(store.Options{Dir: "/queues", FS: memfs.New()})
-	must(t, err)
-	t.Cleanup(func() { must(t, s.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, s.Close()) })
 	q, _, err := s.Open(1, backingqueue.Options{})
-	must(t, err)
+	must.Succeed(t, err)
 	c := &tapped{t: t, whole: true}
 	c.Tap = NewTap(q, func() bool { return c.whole })
 	return c
@@ -45,20 +39,20 @@ func newTapped(t *testing.T) *tapped {
 func (c *tapped) publish(n int, body []byte) {
 	for range n {
 		_, err := c.Append(backingqueue.Entry{Seq: max(c.Stats().NextSeq, 1), Message: message.Message{Body: body}})
-		must(c.t, err)
+		must.Succeed(c.t, err)
 	}
 }
 
 func (c *tapped) purge() {
 	_, err := c.Remove(Between(0, 1000))
-	must(c.t, err)
+	must.Succeed(c.t, err)
 }
 
 // found returns the positions below 1000 that a session can read.
 func (c *tapped) found(s *Sessions) (all Set) {
 	for wanted := Between(1, 1000); len(wanted) > 0; {
 		b, err := Collect(s.Getter(7, 1, c.Cursor()), nil, wanted)
-		must(c.t, err)
+		must.Succeed(c.t, err)
 		all, wanted = Union(all, b.Positions), wanted.Without(Between(0, b.Next))
 	}
 	return all
@@ -68,7 +62,7 @@ func TestTapKeepsWhatTheBackupHasNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := newTapped(t), new(Sessions)
 		c.publish(5, []byte("x"))
-		must(t, s.Watch(7, c.Tap, Target{Queue: 1, From: 4}))
+		must.Succeed(t, s.Watch(7, c.Tap, Target{Queue: 1, From: 4}))
 		c.publish(2, []byte("x"))
 		next, err := s.Mark(7, 1, c.Tap)
 		c.publish(2, []byte("x"))
@@ -87,7 +81,7 @@ func TestTapKeepsNothingThatWasServed(t *testing.T) {
 	c, s := newTapped(t), &Sessions{Pool: memory.NewPool(1 << 20)}
 	defer s.End(7)
 	c.publish(9, []byte("x"))
-	must(t, s.Watch(7, c.Tap, Target{Queue: 1}))
+	must.Succeed(t, s.Watch(7, c.Tap, Target{Queue: 1}))
 	s.MarkSent(7, 1, Block{Positions: Between(4, 7), Next: 7})
 	c.purge()
 	if !slices.Equal(c.found(s), Union(Between(1, 4), Between(7, 10))) {
@@ -108,10 +102,10 @@ func TestTapReadsBackWhatItHasSpilled(t *testing.T) {
 	for at := range uint64(n) {
 		c.publish(1, body(at+1))
 	}
-	must(t, s.Watch(7, c.Tap, Target{Queue: 1}))
+	must.Succeed(t, s.Watch(7, c.Tap, Target{Queue: 1}))
 	for i := range uint64(n) {
 		_, err := c.Remove(Between(i*7%n+1, i*7%n+2))
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	get := s.Getter(7, 1, c.Cursor())
 	for at := uint64(1); at <= n; at++ {
@@ -132,7 +126,7 @@ func (d tempFiles) Create() (spool.File, error) { return os.CreateTemp(string(d)
 func TestDuesCrossTheNetwork(t *testing.T) {
 	sent, got := RetryTimes{{1, 1_800_000_000_000}, {2, 1_800_000_000_000}, {1 << 40, 1_700_000_000_000}}, RetryTimes{}
 	b, _ := sent.MarshalBinary()
-	must(t, got.UnmarshalBinary(b))
+	must.Succeed(t, got.UnmarshalBinary(b))
 	if !slices.Equal(got, sent) {
 		t.Errorf("%v arrive as %v", sent, got)
 	}
@@ -147,7 +141,7 @@ func TestTapKeepsLimitedBytes(t *testing.T) {
 	const half = 8 << 20
 	c, s := newTapped(t), &Sessions{Pool: memory.NewPool(2 * half)}
 	defer s.End(7)
-	must(t, s.Watch(7, c.Tap, Target{Queue: 1, ForwardsMessages: true}))
+	must.Succeed(t, s.Watch(7, c.Tap, Target{Queue: 1, ForwardsMessages: true}))
 	c.publish(12, make([]byte, half/8))
 	c.purge()
 	if c.found(s).Count() != 8 {
@@ -166,7 +160,7 @@ func TestCopyThatStopsFollowingGivesNoMark(t *testing.T) {
 		"is closed":       func(c *tapped) error { return c.Close() },
 	} {
 		c, s := newTapped(t), new(Sessions)
-		must(t, errors.Join(s.Watch(7, c.Tap, Target{Queue: 1}), stop(c)))
+		must.Succeed(t, errors.Join(s.Watch(7, c.Tap, Target{Queue: 1}), stop(c)))
 		if _, err := s.Mark(7, 1, c.Tap); !errors.Is(err, errNoWatch) {
 			t.Errorf("mark of a copy that %s: %v", name, err)
 		}
@@ -180,7 +174,7 @@ func TestPositionsOfAStore(t *testing.T) {
 	removed, marked := Union(Between(1, 3), Between(250, 513), Between(768, 769)), Between(200, 600)
 	_, errMark := c.SetDelivered(marked)
 	_, err := c.Remove(removed)
-	must(t, errors.Join(errMark, err))
+	must.Succeed(t, errors.Join(errMark, err))
 	held, delivered := c.Queue.(indexed).Positions()
 	if want := Between(1, 901).Without(removed); !slices.Equal(held, want) || !slices.Equal(delivered, marked.Intersect(want)) {
 		t.Errorf("the store holds %v, of them delivered %v", held, delivered)
@@ -191,13 +185,13 @@ func TestBlocksEndWithTheirEpoch(t *testing.T) {
 	c := newTapped(t)
 	c.publish(9, []byte("body"))
 	b, err := Collect(c.Get, Epochs{{1, 1}, {4, 6}}, Between(3, 10))
-	must(t, err)
+	must.Succeed(t, err)
 	if b.Epoch != 1 || b.Next != 6 || !slices.Equal(b.Positions, Between(3, 6)) {
 		t.Fatalf("block of epoch %d with %v, next %d", b.Epoch, b.Positions, b.Next)
 	}
 	b.Encode()
 	var got []uint64
-	must(t, Decode(b.Data, Between(4, 6), func(at uint64, _ message.Message) { got = append(got, at) }))
+	must.Succeed(t, Decode(b.Data, Between(4, 6), func(at uint64, _ message.Message) { got = append(got, at) }))
 	if !slices.Equal(got, []uint64{4, 5}) {
 		t.Errorf("decoded %v", got)
 	}

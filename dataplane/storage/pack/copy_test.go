@@ -10,13 +10,14 @@ import (
 	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
+	"warren/metadata/base/must"
 )
 
 // compact copies the sources to a new pack, and returns it with the positions of the messages that were reported as damaged.
 func (r *rig) compact(sources ...Source) (p Source, damaged []uint64) {
 	r.t.Helper()
 	w := r.Create(func(int64) {})
-	r.must(r.Copy(w, sources, func(_ uint32, l record.Location) { damaged = append(damaged, l.Seq) }))
+	must.Succeed(r.t, r.Copy(w, sources, func(_ uint32, l record.Location) { damaged = append(damaged, l.Seq) }))
 	if used := r.o.Pool.Used(); used != 0 {
 		r.t.Errorf("the copy has left %d bytes in the memory pool", used)
 	}
@@ -41,7 +42,7 @@ func TestCopyLeavesOutDamagedMessages(t *testing.T) {
 	old := r.write(messages...)
 	r.damage(old, 1)
 	r.damage(old, 2)
-	r.must(r.fs.FlipBit(r.Path(old.ID), int64(old.list()[3].Off), 0))
+	must.Succeed(r.t, r.fs.FlipBit(r.Path(old.ID), int64(old.list()[3].Off), 0))
 	p, damaged := r.compact(old)
 	r.wantContent(p, messages[0], messages[4], messages[5])
 	if want := []uint64{2, 3, 4}; !slices.Equal(damaged, want) {
@@ -59,7 +60,7 @@ func TestCopyTakesBoundedMemory(t *testing.T) {
 	old := r.write(messages...)
 	var used int64
 	w := r.Create(func(int64) { used = max(used, r.o.Pool.Used()) })
-	r.must(r.Copy(w, []Source{old}, nil))
+	must.Succeed(r.t, r.Copy(w, []Source{old}, nil))
 	want := minBatchMemory + maxReadSize + bytesPerSync + old.Wanted.Memory()
 	if used > want || used < want-2*bytesPerEntry {
 		t.Errorf("the copy has taken %d bytes, want %d or a little less", used, want)
@@ -182,7 +183,7 @@ func TestFailureToWriteAnIndexIsOnlyLogged(t *testing.T) {
 func TestDroppedPackCannotBeRead(t *testing.T) {
 	r := newRig(t)
 	p := r.write(twoMessages...)
-	r.must(r.Drop(p.ID))
+	must.Succeed(r.t, r.Drop(p.ID))
 	r.wantFiles("d")
 	r.MarkDamaged(p.ID)
 	_, _, err := r.ReadAt(p.ID, make([]byte, 1), 0)
@@ -212,7 +213,7 @@ func TestBatchHoldsOnlyWhatFits(t *testing.T) {
 		b := r.newBatch([]Source{p}, true)
 		b.entries, b.payloads = make([]entry, 0, c.entries), make([]byte, c.payloads)
 		before := r.fs.Count(memfs.OpRead)
-		r.must(b.run(func(*entry) error { return nil }))
+		must.Succeed(r.t, b.run(func(*entry) error { return nil }))
 		if reads := r.fs.Count(memfs.OpRead) - before; reads != c.reads {
 			t.Errorf("%+v: the batch has read %d times", c, reads)
 		}
@@ -226,7 +227,7 @@ func TestCheckKeepsNoPayloads(t *testing.T) {
 		t.Errorf("the batch takes %d bytes, want %d", got, want)
 	}
 	before := r.fs.Count(memfs.OpRead)
-	r.must(r.Check(p, func(record.Location, bool) {}))
+	must.Succeed(r.t, r.Check(p, func(record.Location, bool) {}))
 	if reads := r.fs.Count(memfs.OpRead) - before; reads != 1 {
 		t.Errorf("the check has read %d times, want once", reads)
 	}

@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
+	"warren/metadata/base/must"
 )
 
 var twoMessages = []stored{{1, 1, 100}, {1, 2, 100}}
@@ -47,9 +48,9 @@ func TestIndexIsRepairedFromItsCopy(t *testing.T) {
 				r := newRig(t)
 				p := r.write(twoMessages...)
 				r.damage(p, 1)
-				r.must(harm(r, p, r.indexPath(p.ID, suffix)))
+				must.Succeed(r.t, harm(r, p, r.indexPath(p.ID, suffix)))
 				locations, complete, err := r.Locations(p.Pack)
-				r.must(err)
+				must.Succeed(r.t, err)
 				if !complete || locations.Len() != 2 {
 					t.Errorf("%d messages are listed, and complete is %v; want both messages", locations.Len(), complete)
 				}
@@ -68,7 +69,7 @@ func (r *rig) replace(path string, content []byte) error {
 func (r *rig) removeIndex(p Source) {
 	r.t.Helper()
 	for _, suffix := range indexSuffixes {
-		r.must(r.fs.Remove(r.indexPath(p.ID, suffix)))
+		must.Succeed(r.t, r.fs.Remove(r.indexPath(p.ID, suffix)))
 	}
 }
 
@@ -114,7 +115,7 @@ func TestIndexHasPrioritiesOnlyOnRequest(t *testing.T) {
 	r := newRig(t)
 	for _, want := range []bool{false, true} {
 		locations, _, err := r.Locations(r.write(twoMessages...).Pack)
-		r.must(err)
+		must.Succeed(r.t, err)
 		if _, known := (Source{Wanted: locations}).list()[0].Priority.Get(); known != want {
 			t.Errorf("the priority is known: %v, want %v", known, want)
 		}
@@ -126,7 +127,7 @@ func TestIndexSizeCoversBothCopies(t *testing.T) {
 	r := newRig(t)
 	p := r.write(twoMessages...)
 	content, err := vfs.ReadFile(r.fs, r.indexPath(p.ID, indexSuffixes[0]))
-	r.must(err)
+	must.Succeed(r.t, err)
 	onDisk := int64(2 * len(content))
 	if got := r.info(p.ID).IndexSize; got < onDisk || got > onDisk+2*record.MaxOverhead {
 		t.Errorf("IndexSize is %d for %d bytes on disk", got, onDisk)
@@ -136,8 +137,8 @@ func TestIndexSizeCoversBothCopies(t *testing.T) {
 func TestStartReportsWhatIsWrongWithAPack(t *testing.T) {
 	rewrite := func(r *rig, p Source, change func(content []byte) []byte) {
 		content, err := vfs.ReadFile(r.fs, r.Path(p.ID))
-		r.must(err)
-		r.must(r.replace(r.Path(p.ID), change(content)))
+		must.Succeed(r.t, err)
+		must.Succeed(r.t, r.replace(r.Path(p.ID), change(content)))
 	}
 	withHeader := func(r *rig, p Source, frames record.Frames) []string {
 		rewrite(r, p, func(b []byte) []byte { return append(frames.AppendHeader(nil), b[record.MaxHeader:]...) })
@@ -145,16 +146,16 @@ func TestStartReportsWhatIsWrongWithAPack(t *testing.T) {
 	}
 	for name, harm := range map[string]func(r *rig, p Source) (want []string){
 		"missing": func(r *rig, p Source) []string {
-			r.must(r.fs.Remove(r.Path(p.ID)))
+			must.Succeed(r.t, r.fs.Remove(r.Path(p.ID)))
 			return []string{"1 is missing", "1 lost 1", "1 lost 2"}
 		},
 		"missing with its index": func(r *rig, p Source) []string {
-			r.must(r.fs.Remove(r.Path(p.ID)))
+			must.Succeed(r.t, r.fs.Remove(r.Path(p.ID)))
 			r.removeIndex(p)
 			return []string{"1 is missing"}
 		},
 		"damaged header": func(r *rig, p Source) []string {
-			r.must(r.fs.FlipBit(r.Path(p.ID), 20, 0))
+			must.Succeed(r.t, r.fs.FlipBit(r.Path(p.ID), 20, 0))
 			return []string{"1 has no readable header", "1 has 1", "1 has 2"}
 		},
 		"truncated": func(r *rig, p Source) []string {
@@ -185,7 +186,7 @@ func TestManifestDecidesWhichUnlistedPacksStay(t *testing.T) {
 	m := r.Manifest([]Info{r.info(dropped.ID)})
 	newer := r.write(stored{1, 3, 10})
 	for _, name := range []string{"0000000001", "7.pack", "notes.pack"} {
-		r.must(vfs.WriteFile(r.fs, "j/"+name, nil))
+		must.Succeed(r.t, vfs.WriteFile(r.fs, "j/"+name, nil))
 	}
 	r.wantLoaded(m, "2 has 2", "3 has 3")
 	r.wantFiles("j", "0000000001", "0000000002.pack", "0000000003.pack", "7.pack", "notes.pack")
@@ -198,7 +199,7 @@ func TestManifestDecidesWhichUnlistedPacksStay(t *testing.T) {
 func TestUnlistedPackWithoutAHeaderIsMovedAwayAndKeepsItsID(t *testing.T) {
 	r := newRig(t)
 	p := r.write(twoMessages...)
-	r.must(r.fs.FlipBit(r.Path(p.ID), 20, 0))
+	must.Succeed(r.t, r.fs.FlipBit(r.Path(p.ID), 20, 0))
 	r.wantLoaded(record.Manifest{}, "1 has no readable header", "foreign "+r.Path(p.ID))
 	if r.Has(p.ID) || r.Next() != p.ID+1 {
 		t.Errorf("the set has the pack: %v; the next ID is %d, want %d", r.Has(p.ID), r.Next(), p.ID+1)

@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/base/memory"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
+	"warren/metadata/base/must"
 )
 
 var errDisk = errors.New("input/output error")
@@ -27,7 +28,7 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	r := &rig{t: t, fs: memfs.New()}
-	r.must(errors.Join(r.fs.MkdirAll("j"), r.fs.MkdirAll("d")))
+	must.Succeed(r.t, errors.Join(r.fs.MkdirAll("j"), r.fs.MkdirAll("d")))
 	r.reopen()
 	return r
 }
@@ -38,13 +39,6 @@ func (r *rig) reopen() {
 		FS: vfs.NewDescriptorLimitedFS(r.fs, 8, func(error) {}), Dir: "j", Indexes: "d", Log: slog.New(slog.NewTextHandler(&r.log, nil)),
 		Pool: memory.NewPool(minBatchMemory),
 	})
-}
-
-func (r *rig) must(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
 }
 
 // stored is a message of a test, with the size of its body.
@@ -77,7 +71,7 @@ func (r *rig) write(messages ...stored) Source {
 func (r *rig) finish(w *Writer) Source {
 	r.t.Helper()
 	id, locations, err := w.Finish()
-	r.must(err)
+	must.Succeed(r.t, err)
 	return Source{r.info(id).Pack, locations}
 }
 
@@ -101,9 +95,9 @@ func (r *rig) wantContent(p Source, messages ...stored) {
 	for i, l := range p.list() {
 		b := make([]byte, l.Size)
 		_, frames, err := r.ReadAt(p.ID, b, int64(l.Off))
-		r.must(err)
+		must.Succeed(r.t, err)
 		payload, err := frames.Payload(b, int64(l.Off))
-		r.must(err)
+		must.Succeed(r.t, err)
 		if m := messages[i]; l.Queue != m.queue || l.Seq != m.seq || !bytes.Equal(payload, m.payload()) {
 			r.t.Fatalf("message %d of the pack is %+v, want %+v with its content", i, l, m)
 		}
@@ -113,7 +107,7 @@ func (r *rig) wantContent(p Source, messages ...stored) {
 // damage changes the last byte of a pack's message with the index i.
 func (r *rig) damage(p Source, i int) {
 	r.t.Helper()
-	r.must(r.fs.FlipBit(r.Path(p.ID), p.list()[i].End()-1, 0))
+	must.Succeed(r.t, r.fs.FlipBit(r.Path(p.ID), p.list()[i].End()-1, 0))
 }
 
 // failAt makes the nth operation of a kind fail, counted from 1.
@@ -133,7 +127,7 @@ func (r *rig) failAt(kind memfs.OpKind, n int) {
 func (r *rig) wantFiles(dir string, want ...string) {
 	r.t.Helper()
 	names, err := r.fs.ReadDir(dir)
-	r.must(err)
+	must.Succeed(r.t, err)
 	slices.Sort(names)
 	if !slices.Equal(names, want) {
 		r.t.Fatalf("the directory %s has %q, want %q", dir, names, want)
@@ -168,7 +162,7 @@ func (r *rig) wantLoaded(m record.Manifest, want ...string) {
 	r.t.Helper()
 	r.reopen()
 	tr := transcript{fs: r.fs}
-	r.must(r.Load(m, &tr))
+	must.Succeed(r.t, r.Load(m, &tr))
 	if !slices.Equal(tr.lines, want) {
 		r.t.Fatalf("the loader was told %q, want %q", tr.lines, want)
 	}

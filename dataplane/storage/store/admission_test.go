@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/must"
 )
 
 // Only a persistent message of a durable queue goes to the journal, so a full disk refuses no other.
 func TestFullDiskRefusesOnlyWhatItWouldStore(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		transient, _, err := r.s.Open(2, backingqueue.Options{})
-		r.must(err)
+		must.Succeed(r.t, err)
 		r.leaveFree(0)
 		for i, c := range []struct {
 			name       string
@@ -41,7 +42,7 @@ func TestFullDiskRefusesOnlyWhatItWouldStore(t *testing.T) {
 func TestAdmittedMessageIsStoredWhateverHappensToTheDisk(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		e := testEntry(2, 100)
-		r.must(r.q.Admit(e))
+		must.Succeed(r.t, r.q.Admit(e))
 		r.leaveFree(0)
 		r.fill(r.q, 2, 1, 100)
 		wantEqual(r, "bytes that stay admitted", r.q.(*handle).admitted, 0)
@@ -80,9 +81,9 @@ func TestDiskIsMeasuredOnlyBeforeARefusal(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		r.leaveRoom(100)
 		r.d.left.Store(40)
-		r.must(r.s.admit(40, 0))
+		must.Succeed(r.t, r.s.admit(40, 0))
 		wantEqual(r, "room before a measurement", r.d.left.Load(), 0)
-		r.must(r.s.admit(100, 0))
+		must.Succeed(r.t, r.s.admit(100, 0))
 		wantEqual(r, "largest refused message", r.d.wanted.Load(), 0)
 	})
 }
@@ -105,7 +106,7 @@ func TestMeasurementCountsWhatIsUnderWay(t *testing.T) {
 			r.d.moving.Store(c.moving)
 			r.d.moved.Store(c.moved)
 			r.d.lent = c.lent
-			r.must(r.s.measure())
+			must.Succeed(r.t, r.s.measure())
 			wantEqual(r, c.name+": room for messages", r.d.left.Load(), free-smallFloor+ahead+c.left)
 			wantEqual(r, c.name+": free space", r.d.free.Load(), free+c.free)
 		}
@@ -164,7 +165,7 @@ func TestUsageAsksForTheRoomOfARefusedMessage(t *testing.T) {
 			r.leave(free)
 			woken(r.s.wakeJanitor)
 			u, err := r.s.Usage()
-			r.must(err)
+			must.Succeed(r.t, err)
 			return u
 		}
 		u := usage(20 * mib)
@@ -193,7 +194,7 @@ func TestJanitorMayUseItsLoanButNotTheJournalsAllocation(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		r.leaveFree(smallFloor + 1000)
 		r.d.lent = 300
-		r.must(r.s.reserveForJanitor(1050, 50))
+		must.Succeed(r.t, r.s.reserveForJanitor(1050, 50))
 		err := r.s.reserveForJanitor(1060, 50)
 		if !errors.Is(err, backingqueue.ErrFull) || !strings.Contains(err.Error(), "there is room for 1050") {
 			r.t.Errorf("a larger promise gives %v", err)
@@ -217,7 +218,7 @@ func TestJanitorBorrowsTheReserveAfterAWaitAndOnlyIfThatHelps(t *testing.T) {
 		refused("just before the end of the wait", r.d.janitorsFloor()+1)
 		time.Sleep(time.Nanosecond)
 		refused("for a copy that cannot fit", most+1)
-		r.must(r.s.promisePack(most, true))
+		must.Succeed(r.t, r.s.promisePack(most, true))
 		wantEqual(r, "lent bytes", r.d.lent, smallFloor)
 		r.s.noteJanitorWrite(100)
 		wantEqual(r, "headroom", r.s.janitorHeadroom(), most-100)
@@ -273,13 +274,13 @@ func TestRunningStoreReleasesItsReserveButNotThatOfTheStart(t *testing.T) {
 func TestStartOnAFullDiskTakesOnlyWhatItNeeds(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		r.leave(smallFloor / 4)
-		r.must(ReleaseReserve(r.fs, "data"))
+		must.Succeed(r.t, ReleaseReserve(r.fs, "data"))
 		wantEqual(r, "the reserve", r.sizeOf(reserveFile), smallFloor)
 		r.leave(0)
 		f, err := UsingReserve(r.fs, "data").Create("data/small")
-		r.must(err)
+		must.Succeed(r.t, err)
 		_, err = f.WriteAt([]byte("content"), 0)
-		r.must(errors.Join(err, f.Close()))
+		must.Succeed(r.t, errors.Join(err, f.Close()))
 		wantEqual(r, "the reserves", [2]int64{r.sizeOf(reserveFile), r.sizeOf(startFile)}, [2]int64{smallFloor, smallFloor/2 - smallFloor/reserveSteps})
 	})
 }
@@ -301,7 +302,7 @@ func TestWorkspaceHoldsTheLargestFileInWholeFloors(t *testing.T) {
 		wantEqual(r, "the janitor's headroom", r.s.janitorHeadroom(), r.d.janitorsFloor()+4*floor)
 		r.s.borrowWorkspace()
 		wantEqual(r, "lent and free bytes", [2]int64{r.d.lent, r.reported()}, [2]int64{3 * floor, 3 * floor})
-		r.must(r.s.measure())
+		must.Succeed(r.t, r.s.measure())
 		wantEqual(r, "size during the loan", r.sizeOf(workspaceFile), 0)
 		r.s.endLoan()
 		wantEqual(r, "size after the loan", r.sizeOf(workspaceFile), 3*floor)
@@ -322,12 +323,12 @@ func TestCoverHoldsSpaceForAnAdmittedMessageUntilItIsWritten(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		h, c := r.q.(*handle), &r.s.spaceReservation
 		uncovered := smallFloor/2 + r.s.j.PreallocatedBytes()
-		r.must(h.claimCover(uncovered))
+		must.Succeed(r.t, h.claimCover(uncovered))
 		wantEqual(r, "a cover for what the reserve can hold", c.file, nil)
-		r.must(h.claimCover(uncovered + 100))
-		r.must(h.claimCover(uncovered + coverStep + 300))
+		must.Succeed(r.t, h.claimCover(uncovered+100))
+		must.Succeed(r.t, h.claimCover(uncovered+coverStep+300))
 		wantEqual(r, "size", r.sizeOf(coverFile), coverStep+300)
-		r.must(r.s.measure())
+		must.Succeed(r.t, r.s.measure())
 		wantEqual(r, "free space, which includes the cover", r.d.free.Load(), r.reported()+coverStep+300)
 		wantEqual(r, "a step is released", r.s.releaseCover(), true)
 		wantEqual(r, "size after a failed write", r.sizeOf(coverFile), 300)

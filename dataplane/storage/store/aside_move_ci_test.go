@@ -9,6 +9,7 @@ import (
 
 	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/must"
 )
 
 // failAfter has the power fail after so many more calls to the disk.
@@ -28,7 +29,7 @@ func sharedPacks(t *testing.T) (r *rig, queues []backingqueue.Queue, last uint64
 	r = newRig(t, Options{JournalFileSize: 8 * size, JournalFiles: 1, Passive: true})
 	r.fs.Limit(40 << 20)
 	r.stop()
-	r.must(r.fs.RemoveAll("data")) // it has the reserve of a large disk
+	must.Succeed(r.t, r.fs.RemoveAll("data")) // it has the reserve of a large disk
 	r.start()
 	r.s.UsePacks()
 	queues = r.openMany(2)
@@ -46,7 +47,7 @@ func sharedPacks(t *testing.T) (r *rig, queues []backingqueue.Queue, last uint64
 func TestPowerFailsAtEachStepOfAQuarantine(t *testing.T) {
 	for calls, done := 0, false; !done; calls++ {
 		r, queues, last := sharedPacks(t)
-		r.must(queues[0].Close())
+		must.Succeed(r.t, queues[0].Close())
 		r.failAfter(calls)
 		_, err := r.s.SetDeletedAside(t.Context(), 1, Label{})
 		done = err == nil

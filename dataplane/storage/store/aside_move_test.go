@@ -11,20 +11,21 @@ import (
 
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/must"
 )
 
 // quarantined returns the positions in all sets, oldest set first.
 func (r *rig) quarantined() (seqs []uint64) {
 	r.t.Helper()
 	sets, err := r.s.QuarantineSets()
-	r.must(err)
+	must.Succeed(r.t, err)
 	for _, set := range sets {
 		a := r.aside(set.Name)
 		if len(a.Damage) > 0 {
 			r.t.Errorf("set %s is damaged: %v", set.Name, a.Damage)
 		}
 		seqs = append(seqs, seqsOf(r.t, a)...)
-		r.must(a.Close())
+		must.Succeed(r.t, a.Close())
 	}
 	return seqs
 }
@@ -33,7 +34,7 @@ func (r *rig) quarantined() (seqs []uint64) {
 func TestQuarantineTakesNoRoomAndRaisesNoAlarm(t *testing.T) {
 	for name, setAside := range map[string]func(r *rig, q backingqueue.Queue, last uint64) error{
 		"a queue": func(r *rig, q backingqueue.Queue, _ uint64) error {
-			r.must(q.Close())
+			must.Succeed(r.t, q.Close())
 			_, err := r.s.SetAside(1)
 			return err
 		},
@@ -60,7 +61,7 @@ func TestQuarantineTakesNoRoomAndRaisesNoAlarm(t *testing.T) {
 					t.Errorf("%s: there is an alarm", name)
 				}
 			})
-			r.must(setAside(r, queues[0], last))
+			must.Succeed(r.t, setAside(r, queues[0], last))
 			disk.set(nil)
 			if sets, _ := r.s.QuarantineSets(); len(sets) != 1 || sets[0].Messages != int(last) || !slices.Equal(r.quarantined(), run(1, last)) {
 				t.Errorf("%s: the quarantine of %d messages has %+v", name, last, sets)
@@ -78,7 +79,7 @@ func TestDeletedQueueWaitsForRoomInItsSet(t *testing.T) {
 			q, _ := r.open(1)
 			last := r.fillTogether([]backingqueue.Queue{q}, 10_000)
 			r.retireAll()
-			r.must(q.Close())
+			must.Succeed(r.t, q.Close())
 			for sizeOf(r.fs, "data/"+reserveFile) > 100_000 {
 				r.s.releaseReserve()
 			}
@@ -98,12 +99,12 @@ func TestDeletedQueueWaitsForRoomInItsSet(t *testing.T) {
 			}
 			want := run(1, last)
 			if deleteSet {
-				r.must(r.fs.RemoveAll(sets[0].Path))
+				must.Succeed(r.t, r.fs.RemoveAll(sets[0].Path))
 				want = nil
 			} else {
 				r.leave(3 << 20)
 			}
-			r.must(<-done)
+			must.Succeed(r.t, <-done)
 			if got := r.quarantined(); !slices.Equal(got, want) || len(r.s.IDs()) > 0 {
 				t.Errorf("set deleted: %v; %d messages are in quarantine, and %d bytes are free", deleteSet, len(got), r.free())
 			}
@@ -125,7 +126,7 @@ func TestDeletedQueuesShareTheCopiesOfTheirPacks(t *testing.T) {
 		done := make(chan error, len(deleted))
 		d.s.work.Lock() // the moves wait for the lock, so that they are under way together
 		for i, q := range deleted {
-			d.must(q.Close())
+			must.Succeed(d.t, q.Close())
 			go func() {
 				_, err := d.s.SetDeletedAside(t.Context(), backingqueue.ID(i+2), Label{})
 				done <- err
@@ -134,7 +135,7 @@ func TestDeletedQueuesShareTheCopiesOfTheirPacks(t *testing.T) {
 		synctest.Wait()
 		d.s.work.Unlock()
 		for range deleted {
-			d.must(<-done)
+			must.Succeed(d.t, <-done)
 		}
 		if copied := d.copied.Load(); copied > live/2 {
 			t.Errorf("%d bytes were copied to new packs, and all queues together had %d", copied, live)

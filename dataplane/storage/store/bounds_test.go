@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
+	"warren/metadata/base/must"
 )
 
 // meter counts what a store does to its disk, apart from writing the journal.
@@ -105,13 +106,6 @@ func (r *rig) metered() *meter {
 	return m
 }
 
-func (r *rig) must(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
-}
-
 func (r *rig) powerFailure(rng *rand.Rand) {
 	r.fs.Fault(func(memfs.Op) error { return errPower })
 	_ = r.s.Close()
@@ -161,7 +155,7 @@ func testBounds(t *testing.T, seed uint64) {
 		}
 		if len(passing[i]) > length {
 			_, err := q.Remove([]backingqueue.Range{{First: passing[i][0], Last: passing[i][0]}})
-			r.must(err)
+			must.Succeed(r.t, err)
 			passing[i] = passing[i][1:]
 			held[i]--
 		}
@@ -172,7 +166,7 @@ func testBounds(t *testing.T, seed uint64) {
 		if step >= steps/4 {
 			r.s.UsePacks()
 		} else if seed%2 == 1 {
-			r.must(r.s.tend())
+			must.Succeed(r.t, r.s.tend())
 		}
 		switch rng.IntN(30) {
 		case 0:
@@ -203,7 +197,7 @@ func testBounds(t *testing.T, seed uint64) {
 	for _, q := range queues {
 		for seq, ok := q.Next(0); ok; seq, ok = q.Next(seq + 1) {
 			_, _, err := q.Get(seq)
-			r.must(err)
+			must.Succeed(r.t, err)
 		}
 	}
 	if open := m.mostOpen.Load(); open > cachedFiles+20 {
@@ -212,7 +206,7 @@ func testBounds(t *testing.T, seed uint64) {
 	if names := r.files("data/queues"); len(names) > 0 {
 		t.Errorf("%d queues still have directories", len(names))
 	}
-	r.must(errors.Join(r.s.j.Err(), r.s.Close()))
+	must.Succeed(r.t, errors.Join(r.s.j.Err(), r.s.Close()))
 	if open := m.open.Load(); open != 0 {
 		t.Errorf("%d files stay open", open)
 	}

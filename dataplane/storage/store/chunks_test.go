@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/base/memory"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
+	"warren/metadata/base/must"
 )
 
 // This file tests the memory that a store takes for its indexes and for reading ahead.
@@ -115,7 +116,7 @@ func TestOnlyAReaderThatGoesOnInOrderReadsAhead(t *testing.T) {
 		r.fill(r.q, 2, last-1, 1000)
 		r.flush()
 		r.s.SetBudget(0)
-		r.must(r.s.page())
+		must.Succeed(r.t, r.s.page())
 		read := func(first, step int) (reads, bytes int) {
 			r.fs.Fault(func(op memfs.Op) error {
 				if op.Kind == memfs.OpRead {
@@ -127,7 +128,7 @@ func TestOnlyAReaderThatGoesOnInOrderReadsAhead(t *testing.T) {
 			defer cursor.Release()
 			for seq := first; seq > 1 && seq <= last; seq += step {
 				e, _, err := cursor.Get(uint64(seq))
-				r.must(err)
+				must.Succeed(r.t, err)
 				wantEqual(r, "position", e.Seq, uint64(seq))
 			}
 			return reads, bytes
@@ -161,7 +162,7 @@ func TestWindowCountsAgainstThePoolUpToItsLargestSize(t *testing.T) {
 func TestWindowServesOnlyItsOwnFile(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		for seq := uint64(2); seq <= 3; seq++ {
-			r.must(r.s.j.RotateAndFlush())
+			must.Succeed(r.t, r.s.j.RotateAndFlush())
 			r.fill(r.q, seq, 1, 100)
 		}
 		r.flush()
@@ -169,7 +170,7 @@ func TestWindowServesOnlyItsOwnFile(t *testing.T) {
 		for seq := uint64(2); seq <= 3; seq++ {
 			it, _ := h.q.idx.get(seq)
 			var e backingqueue.Entry
-			r.must(h.load(&h.readerState, seq, it.slot, &e))
+			must.Succeed(r.t, h.load(&h.readerState, seq, it.slot, &e))
 			wantEqual(r, "position", e.Seq, seq)
 		}
 	})

@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
 	"warren/dataplane/storage/segment"
+	"warren/metadata/base/must"
 )
 
 // oldStore describes a store in the layout of segments, with two queues that have the same positions.
@@ -44,7 +45,7 @@ func (o oldStore) onFullDisk(t *testing.T, passive bool) *rig {
 		}
 		r.retireAll()
 		_, err := q.Remove(dead)
-		r.must(err)
+		must.Succeed(r.t, err)
 	}
 	r.stop()
 	r.leave(0)
@@ -66,7 +67,7 @@ func (o oldStore) check(r *rig, when string) {
 				r.t.Fatalf("%s: queue %d, message %d: held %v, intact %v, %v, %+v", when, id, seq, held, intact, err, rec)
 			}
 		}
-		r.must(q.Close())
+		must.Succeed(r.t, q.Close())
 	}
 }
 
@@ -90,7 +91,7 @@ func (r *rig) segments() (n int) {
 
 func (r *rig) layout() int {
 	b, err := vfs.ReadFile(r.fs, "data/FORMAT")
-	r.must(err)
+	must.Succeed(r.t, err)
 	version, _, _ := parseFormat(b)
 	return version
 }
@@ -139,7 +140,7 @@ func TestFullStoreWithLiveSegmentsIsConvertedAsItIsConsumed(t *testing.T) {
 		for _, id := range oldQueues {
 			q, _ := r.open(id)
 			r.remove(q, 0, 99)
-			r.must(q.Close())
+			must.Succeed(r.t, q.Close())
 		}
 		old.alive = func(seq uint64) bool { return seq >= 100 && seq%10 != 0 }
 		if left := r.convert(); left > 0 {
@@ -159,7 +160,7 @@ func TestFullStoreKeepsItsLayoutUntilPacksAreAllowed(t *testing.T) {
 		r := old.onFullDisk(t, false)
 		for range 2 {
 			time.Sleep(time.Minute)
-			r.must(r.s.runJanitor())
+			must.Succeed(r.t, r.s.runJanitor())
 			packs := strings.Contains(fmt.Sprint(r.files("data/journal")), ".pack")
 			if r.layout() != layoutSegments || r.s.version() != record.Version1 || packs {
 				t.Fatalf("layout %d, format %d, files %v", r.layout(), r.s.version(), r.files("data/journal"))
@@ -221,7 +222,7 @@ func TestSavedStoreWithRewrittenSegmentsIsConverted(t *testing.T) {
 						t.Fatalf("%s: queue %d, message %d: held %v, %+v, %v, %+v", when, id, seq, held, e, err, rec)
 					}
 				}
-				r.must(q.Close())
+				must.Succeed(r.t, q.Close())
 			}
 		}
 		check("before the conversion")
@@ -239,7 +240,7 @@ func TestConversionMeetsADamagedMessage(t *testing.T) {
 		r.restart() // or the message would still be in memory
 		var told atomic.Bool
 		q, _, err := r.s.Open(1, backingqueue.Options{Durable: true, OnDamage: func() { told.Store(true) }})
-		r.must(err)
+		must.Succeed(r.t, err)
 		r.flip("data/queues/1/0000000001.segment", uint64(segment.IDBit|1), 1, 4)
 		if left := r.convert(); left > 0 || !told.Load() {
 			t.Errorf("%d segments are left; the queue was told: %v", left, told.Load())

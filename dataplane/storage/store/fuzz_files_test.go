@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/storage/journal"
 	"warren/dataplane/storage/record"
 	"warren/dataplane/storage/segment"
+	"warren/metadata/base/must"
 )
 
 // FuzzSmallFiles checks that FORMAT and COMPLETE are accepted only in the form in which they are written, and that no SCRUB
@@ -34,8 +35,8 @@ func FuzzSmallFiles(f *testing.F) {
 		w := r.s.packs.Create(func(int64) {}) // SCRUB is read only if there is a pack
 		w.Add(record.Location{}, []byte{byte(record.TypeAppend)})
 		_, _, err := w.Finish()
-		r.must(err)
-		r.must(vfs.ReplaceFile(r.fs, r.s.dir(scrubProgressFile), text))
+		must.Succeed(r.t, err)
+		must.Succeed(r.t, vfs.ReplaceFile(r.fs, r.s.dir(scrubProgressFile), text))
 		if _, wait := r.s.scrubProgress(); wait < scrubDelay || wait > r.s.o.ScrubEvery {
 			t.Errorf("SCRUB %q makes the scrubber wait for %v", text, wait)
 		}
@@ -72,7 +73,7 @@ func FuzzAsideSet(f *testing.F) {
 		r := newRig(t, Options{Passive: true})
 		set := r.setOf(1, 1)
 		for name, content := range map[string][]byte{noteFile: note, progressFile: progress, "0000000001.segment": segmentOf(first, second)} {
-			r.must(vfs.ReplaceFile(r.fs, set.Path+"/"+name, content))
+			must.Succeed(r.t, vfs.ReplaceFile(r.fs, set.Path+"/"+name, content))
 		}
 		a, err := r.s.OpenQuarantineSet(set.Name)
 		if err != nil {
@@ -81,13 +82,13 @@ func FuzzAsideSet(f *testing.F) {
 		a.Restart()
 		var seqs []uint64
 		for e, err := range a.Messages() {
-			r.must(err)
+			must.Succeed(r.t, err)
 			seqs = append(seqs, e.Seq)
 		}
 		if !slices.IsSorted(seqs) || len(seqs) != len(a.places) || (len(seqs) < a.Set.Messages && len(a.Damage) == 0) {
 			t.Errorf("a set of %d messages yields %v, and the damage is %q", a.Set.Messages, seqs, a.Damage)
 		}
-		r.must(a.Close())
+		must.Succeed(r.t, a.Close())
 	})
 }
 
@@ -115,12 +116,12 @@ func FuzzReplay(f *testing.F) {
 		q, _ := r.open(1)
 		r.fill(q, 1, 3, 10)
 		if inSegment {
-			r.must(r.fs.MkdirAll(r.s.queueDir(1)))
-			r.must(vfs.WriteFile(r.fs, r.s.queueDir(1)+"/0000000001.segment", segmentOf(first, second)))
+			must.Succeed(r.t, r.fs.MkdirAll(r.s.queueDir(1)))
+			must.Succeed(r.t, vfs.WriteFile(r.fs, r.s.queueDir(1)+"/0000000001.segment", segmentOf(first, second)))
 		} else {
 			for _, payload := range [][]byte{first, second} {
 				_, err := r.s.j.Put(journal.NewStream(nil), 0, payload, nil, false)
-				r.must(err)
+				must.Succeed(r.t, err)
 			}
 		}
 		r.stop()
@@ -131,7 +132,7 @@ func FuzzReplay(f *testing.F) {
 		defer s.Close()
 		for _, id := range s.IDs() {
 			q, _, err := s.Open(id, backingqueue.Options{Durable: true})
-			r.must(err)
+			must.Succeed(r.t, err)
 			readable := 0
 			for seq, ok := q.Next(0); ok; seq, ok = q.Next(seq + 1) {
 				if e, held, err := q.Get(seq); err == nil && held && e.Seq == seq {

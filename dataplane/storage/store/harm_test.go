@@ -18,6 +18,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/pack"
 	"warren/dataplane/storage/record"
+	"warren/metadata/base/must"
 )
 
 // harmed is a store that is killed, loses files or parts of them, and is opened again.
@@ -280,7 +281,7 @@ func TestHarm(t *testing.T) {
 				h.start()
 				if start >= packsFrom {
 					h.s.UsePacks()
-					h.must(h.s.runJanitor())
+					must.Succeed(h.t, h.s.runJanitor())
 				}
 				for id := range h.live {
 					if wrong := h.verdict(id); wrong != "" {

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/pack"
 	"warren/dataplane/storage/record"
+	"warren/metadata/base/must"
 )
 
 const (
@@ -42,7 +43,7 @@ func withIdleStore(t *testing.T, total int64, test func(r *idleStore)) {
 		r.q, _ = r.open(1)
 		r.fill(r.q, 1, 1, 100)
 		r.flush()
-		r.must(r.s.measure())
+		must.Succeed(r.t, r.s.measure())
 		test(r)
 	})
 }
@@ -62,14 +63,14 @@ func (r *idleStore) sizeOf(name string) int64 { return sizeOf(r.fs, r.s.dir(name
 // reported is the free space according to the file system.
 func (r *idleStore) reported() int64 {
 	sp, err := r.fs.Space("")
-	r.must(err)
+	must.Succeed(r.t, err)
 	return int64(sp.Free)
 }
 
 // leaveFree resizes the disk so that it reports so many bytes as free, and measures it.
 func (r *idleStore) leaveFree(bytes int64) {
 	r.leave(bytes)
-	r.must(r.s.measure())
+	must.Succeed(r.t, r.s.measure())
 }
 
 // leaveRoom is leaveFree for the room that messages may take.
@@ -97,7 +98,7 @@ func (unread) Foreign(string) error                  { return nil }
 // listPack makes the store count with a pack that has no file.
 func (r *idleStore) listPack(size, live int64) {
 	id := r.s.packs.Next()
-	r.must(r.s.packs.Load(record.Manifest{Packs: []record.Pack{{ID: id, Size: size}}}, unread{}))
+	must.Succeed(r.t, r.s.packs.Load(record.Manifest{Packs: []record.Pack{{ID: id, Size: size}}}, unread{}))
 	r.s.packs.AddLive(id, live)
 }
 

@@ -8,6 +8,7 @@ import (
 	"weak"
 
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/must"
 )
 
 // keep makes a kept queue with so many MiB of messages. Its rank is its ID.
@@ -15,7 +16,7 @@ func (r *rig) keep(id backingqueue.ID, mebibytes uint64) {
 	r.t.Helper()
 	q, _ := r.open(id)
 	r.fillInSteps(q, mebibytes*64, 16<<10)
-	r.must(q.Close())
+	must.Succeed(r.t, q.Close())
 	if !r.s.Keep(id, uint64(id)) {
 		r.t.Fatalf("queue %d cannot be kept", id)
 	}
@@ -99,8 +100,8 @@ func TestOnlyAClosedQueueIsDiscarded(t *testing.T) {
 	r, _ := smallDisk(t)
 	r.keep(1, 0)
 	r.open(2)
-	r.must(r.s.Discard(1))
-	r.must(r.s.Discard(2))
+	must.Succeed(r.t, r.s.Discard(1))
+	must.Succeed(r.t, r.s.Discard(2))
 	r.restart()
 	if ids := r.s.IDs(); !slices.Equal(ids, []backingqueue.ID{2}) || r.s.Keep(1, 1) {
 		t.Errorf("the store has the queues %v", ids)
@@ -114,9 +115,9 @@ func TestClosedQueueKeepsNoOwnerInMemory(t *testing.T) {
 		owner := func() weak.Pointer[[1024]byte] {
 			owner := new([1024]byte)
 			q, _, err := r.s.Open(1, backingqueue.Options{Durable: true, OnDurable: func(backingqueue.LSN) { owner[0]++ }})
-			r.must(err)
+			must.Succeed(r.t, err)
 			r.fill(q, 1, 1, 100)
-			r.must(q.Close())
+			must.Succeed(r.t, q.Close())
 			return weak.Make(owner)
 		}()
 		synctest.Wait()

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/journal"
 	"warren/dataplane/storage/record"
+	"warren/metadata/base/must"
 )
 
 // This file tests what a store tells about its queues, its own files and its quarantine.
@@ -31,7 +32,7 @@ func TestMessagesAreFoundByTheirOriginHoweverTheIndexKeepsIt(t *testing.T) {
 				e := testEntry(seq, 1)
 				e.Ref, e.Number = originOf(seq)
 				_, err := q.Append(e)
-				r.must(err)
+				must.Succeed(r.t, err)
 				if e.Ref == 300 && within.First <= seq && seq <= within.Last {
 					own = append(own, seq)
 				}
@@ -39,7 +40,7 @@ func TestMessagesAreFoundByTheirOriginHoweverTheIndexKeepsIt(t *testing.T) {
 			wantEqual(r, name, positions(q.(*handle).PublishedBy(300, within)), own)
 			r.flush()
 			r.s.SetBudget(0)
-			r.must(r.s.page())
+			must.Succeed(r.t, r.s.page())
 			wantEqual(r, name+" after paging", positions(q.(*handle).PublishedBy(300, within)), own)
 			held, _ := q.(*handle).Positions()
 			wantEqual(r, "held positions", held, []backingqueue.Range{{First: 1, Last: 4*chunkSpan - 1}})
@@ -51,9 +52,9 @@ func TestOnlyAnOpenQueueTellsItsDeliveryMarks(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		r.fill(r.q, 2, 1, 10)
 		_, err := r.q.SetDelivered([]backingqueue.Range{{First: 2, Last: 2}, {First: 9, Last: 1}})
-		r.must(err)
+		must.Succeed(r.t, err)
 		wantEqual(r, "marks", [3]bool{r.q.Delivered(1), r.q.Delivered(2), r.q.Delivered(3)}, [3]bool{false, true, false})
-		r.must(r.q.Close())
+		must.Succeed(r.t, r.q.Close())
 		wantEqual(r, "mark of a closed queue", r.q.Delivered(2), false)
 		r.restart()
 		q, _ := r.open(1)
@@ -66,10 +67,10 @@ func TestChangesAtTheirLimits(t *testing.T) {
 		_, err := r.q.Insert(testEntry(2, 1))
 		wantEqual(r, "an insert at the next position is out of order", errors.Is(err, backingqueue.ErrOrder), true)
 		_, err = r.q.SkipTo(2)
-		r.must(err)
+		must.Succeed(r.t, err)
 		wantEqual(r, "bytes logged for a skip to the next position", r.s.j.Pending(), 0)
 		_, err = r.q.SetMeta(make([]byte, backingqueue.MaxMeta))
-		r.must(err)
+		must.Succeed(r.t, err)
 		_, err = r.q.SetMeta(make([]byte, backingqueue.MaxMeta+1))
 		wantEqual(r, "a larger meta is too large", errors.Is(err, backingqueue.ErrTooLarge), true)
 	})
@@ -78,10 +79,10 @@ func TestChangesAtTheirLimits(t *testing.T) {
 func TestQueueThatIsMadeDurableCountsTheChange(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		q, _, err := r.s.Open(2, backingqueue.Options{})
-		r.must(err)
+		must.Succeed(r.t, err)
 		before := q.Last()
 		lsn, err := q.MakeDurable()
-		r.must(err)
+		must.Succeed(r.t, err)
 		wantEqual(r, "number of the change", lsn, before+1)
 	})
 }
@@ -110,10 +111,10 @@ func TestStoreIsCompleteOnlyIfItsJournalIsWhole(t *testing.T) {
 			{"unknown losses", completeText(3, 4, true), &recovery{newest: 1, unknown: true}, false},
 			{"a damaged record of completeness", append(completeText(3, 4, true), 'x'), &recovery{newest: 1}, false},
 		} {
-			r.must(vfs.ReplaceFile(r.fs, r.s.dir(completeFile), c.text))
+			must.Succeed(r.t, vfs.ReplaceFile(r.fs, r.s.dir(completeFile), c.text))
 			r.s.complete.since.Store(0)
 			c.found.s = r.s
-			r.must(c.found.checkComplete())
+			must.Succeed(r.t, c.found.checkComplete())
 			wantEqual(r, c.name+": complete", r.s.CompleteSince(3), c.complete)
 			wantEqual(r, c.name+": the file stays", r.sizeOf(completeFile) > 0, c.complete)
 		}
@@ -126,7 +127,7 @@ func TestCompletenessIsRecordedOnceWithTheJournalsFirstFile(t *testing.T) {
 		wantEqual(r, "size of the record before Begin", r.sizeOf(completeFile), 0)
 		r.s.Begin(3, 0)
 		text, err := vfs.ReadFile(r.fs, r.s.dir(completeFile))
-		r.must(err)
+		must.Succeed(r.t, err)
 		wantEqual(r, "record", string(text), string(completeText(3, 3, true)))
 		wantEqual(r, "recorded incarnation", r.s.RecordedIncarnation(), 3)
 		renames := r.fs.Count(memfs.OpRename)
@@ -152,9 +153,9 @@ func TestFormatFileIsRewrittenUnlessItNamesTheOwner(t *testing.T) {
 			{"with a short owner", []byte("warren messages 1\nstore 00, journal files from 1 on\n"), 1, 1},
 			{"of another store", formatFile(layoutSegments, journal.Ownership{Owner: record.Owner{1}, From: 1}), 1, 1},
 		} {
-			r.must(vfs.ReplaceFile(r.fs, r.s.dir("FORMAT"), c.text))
+			must.Succeed(r.t, vfs.ReplaceFile(r.fs, r.s.dir("FORMAT"), c.text))
 			writes, logged := r.fs.Count(memfs.OpRename), r.logged("rewriting a file")
-			r.must(r.s.checkFormat())
+			must.Succeed(r.t, r.s.checkFormat())
 			got := [2]int{r.fs.Count(memfs.OpRename) - writes, r.logged("rewriting a file") - logged}
 			wantEqual(r, c.name+": writes and errors", got, [2]int{c.writes, c.errors})
 			wantEqual(r, c.name+": it has an owner", r.s.owner.Owner != record.Owner{}, true)
@@ -164,7 +165,7 @@ func TestFormatFileIsRewrittenUnlessItNamesTheOwner(t *testing.T) {
 
 func TestStartRemovesUnfinishedSetsAndNotesTheOthers(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
-		r.must(r.fs.MkdirAll(r.s.unfinishedPath(5)))
+		must.Succeed(r.t, r.fs.MkdirAll(r.s.unfinishedPath(5)))
 		set := r.setOf(1, 10)
 		r.restart()
 		wantEqual(r, "quarantine", r.files("data/aside"), []string{set.Name})
@@ -174,7 +175,7 @@ func TestStartRemovesUnfinishedSetsAndNotesTheOthers(t *testing.T) {
 func TestOnlyOldDataOfNoKnownQueueIsSweptFromQuarantine(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		set := r.setOf(1, 10)
-		r.must(errors.Join(vfs.WriteFile(r.fs, r.s.asidePath("file"), nil), vfs.WriteFile(r.fs, "data/aside/notes", nil)))
+		must.Succeed(r.t, errors.Join(vfs.WriteFile(r.fs, r.s.asidePath("file"), nil), vfs.WriteFile(r.fs, "data/aside/notes", nil)))
 		time.Sleep(asideRetention - 1)
 		r.s.sweepAside()
 		wantEqual(r, "entries before their time", len(r.files("data/aside")), 3)
@@ -188,10 +189,10 @@ func TestOnlyOldDataOfNoKnownQueueIsSweptFromQuarantine(t *testing.T) {
 func TestSetWithoutANoteIsMeasuredAndCanBeRemoved(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		set := r.setOf(3, 10)
-		r.must(r.fs.Remove(set.Path + "/" + noteFile))
+		must.Succeed(r.t, r.fs.Remove(set.Path+"/"+noteFile))
 		a := r.aside(set.Name)
 		wantEqual(r, "messages and bytes", [2]int64{int64(a.Set.Messages), a.Set.Bytes}, [2]int64{3, 30})
-		r.must(errors.Join(a.Remove(), a.Close()))
+		must.Succeed(r.t, errors.Join(a.Remove(), a.Close()))
 		wantEqual(r, "entries", len(r.files("data/aside")), 0)
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/must"
 )
 
 // BenchmarkOldMessages measures the bounds of storage.md on the disk of TMPDIR. MIB= of messages of 32 KiB pass through one queue,
@@ -25,15 +26,10 @@ func BenchmarkOldMessages(b *testing.B) {
 
 func benchOldMessages(b *testing.B, queues, mebibytes int) {
 	const mib, size, roundMiB = 1 << 20, 32 << 10, 16
-	must := func(err error) {
-		if err != nil {
-			b.Fatal(err)
-		}
-	}
 	m := &meter{FS: vfs.OS{}}
 	o := Options{Dir: b.TempDir(), FS: m}
 	s, err := Open(o)
-	must(err)
+	must.Succeed(b, err)
 	busy := newPublisher(b, s, 1, size)
 	away := make([]*publisher, queues-1)
 	for i := range away {
@@ -55,7 +51,7 @@ func benchOldMessages(b *testing.B, queues, mebibytes int) {
 		}
 	}
 	b.ReportMetric(float64(mebibytes)/time.Since(began).Seconds(), "MiB/s")
-	must(s.runJanitor())
+	must.Succeed(b, s.runJanitor())
 	live := busy.q.Stats().Stored
 	for _, p := range away {
 		live += p.q.Stats().Stored
@@ -69,12 +65,12 @@ func benchOldMessages(b *testing.B, queues, mebibytes int) {
 
 	s.j.Fail(errors.New("killed")) // so that closing writes nothing
 	_ = s.Close()
-	eachFile(vfs.OS{}, o.Dir, func(f vfs.File) { must(errors.Join(f.Sync(), f.Uncache())) })
+	eachFile(vfs.OS{}, o.Dir, func(f vfs.File) { must.Succeed(b, errors.Join(f.Sync(), f.Uncache())) })
 	m.read.Store(0)
 	began = time.Now()
 	o.Passive = true
 	s, err = Open(o)
-	must(err)
+	must.Succeed(b, err)
 	b.ReportMetric(time.Since(began).Seconds(), "start-s")
 	b.ReportMetric(float64(m.read.Load()-s.journalSize())/mib, "start-MiB") // the journal's second reading comes from the cache
 	b.ReportMetric(float64(m.mostOpen.Load()), "open-files")
@@ -84,5 +80,5 @@ func benchOldMessages(b *testing.B, queues, mebibytes int) {
 	if live > 0 {
 		b.Errorf("%d bytes are missing after the start", live)
 	}
-	must(s.Close())
+	must.Succeed(b, s.Close())
 }

@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/journal"
 	"warren/dataplane/storage/record"
+	"warren/metadata/base/must"
 )
 
 // This file writes the layout of segments as releases without packs did, so that tests can make such stores at will. Those releases also
@@ -77,7 +78,7 @@ func (s *Store) tend() error {
 func savedSegments(t *testing.T) *rig {
 	r := &rig{t: t, fs: memfs.New(), log: &logBuffer{}}
 	saved := os.DirFS("testdata/segments")
-	r.must(fs.WalkDir(saved, ".", func(name string, entry fs.DirEntry, err error) error {
+	must.Succeed(r.t, fs.WalkDir(saved, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}

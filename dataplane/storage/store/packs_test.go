@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
+	"warren/metadata/base/must"
 )
 
 const (
@@ -114,7 +115,7 @@ func TestDamageOfAPack(t *testing.T) {
 			r.fill(q, 1, 100, 60)
 			r.retireAll()
 			r.stop()
-			r.must(harm(r))
+			must.Succeed(r.t, harm(r))
 			for range 2 {
 				r.start()
 				q, rec := r.open(1)
@@ -140,7 +141,7 @@ func TestIndexIsRebuilt(t *testing.T) {
 		"replaced":     func(r *rig) error { return r.replace(secondIndex, "data/digests/0000000001.index") },
 	} {
 		r := inPacks(t)
-		r.must(harm(r))
+		must.Succeed(r.t, harm(r))
 		for range 2 {
 			r.restart()
 			q, _ := r.open(1)
@@ -160,19 +161,19 @@ func TestFormerMessageDoesNotReplaceALostOne(t *testing.T) {
 		r.fill(q, 1, 5, 60)
 		r.retireAll()
 		_, err := q.Truncate(5)
-		r.must(errors.Join(err, r.s.j.RotateAndFlush()))
+		must.Succeed(r.t, errors.Join(err, r.s.j.RotateAndFlush()))
 		r.fill(q, 5, 1, 70)
 		r.s.work.Lock()
-		r.must(r.s.retire(r.s.j.Files()[0]))
+		must.Succeed(r.t, r.s.retire(r.s.j.Files()[0]))
 		r.s.work.Unlock()
 		file := r.s.j.Path(3)
 		if retired {
 			r.retireAll()
 			file = secondPack
-			r.must(r.fs.Remove(secondIndex))
+			must.Succeed(r.t, r.fs.Remove(secondIndex))
 		}
 		r.stop()
-		r.must(r.fs.Remove(file))
+		must.Succeed(r.t, r.fs.Remove(file))
 		r.start()
 		q, _ = r.open(1)
 		r.check(q, 1, 5, 5)
@@ -185,10 +186,10 @@ func TestPacksOutliveALostJournal(t *testing.T) {
 	r.stop()
 	for _, f := range r.files("data/journal") {
 		if strings.HasSuffix(f, ".journal") {
-			r.must(r.fs.Remove("data/journal/" + f))
+			must.Succeed(r.t, r.fs.Remove("data/journal/"+f))
 		}
 	}
-	r.must(r.fs.RemoveAll("data/digests"))
+	must.Succeed(r.t, r.fs.RemoveAll("data/digests"))
 	for range 2 {
 		r.start()
 		q, rec := r.open(1)
@@ -208,7 +209,7 @@ func TestPowerFailsAtEachStepOfTheJanitor(t *testing.T) {
 		for seq := uint64(0); seq < 90; seq += 3 {
 			r.fill(q, seq, 3, 100)
 			_, err := q.SetDelivered([]backingqueue.Range{{First: seq, Last: seq}})
-			r.must(err)
+			must.Succeed(r.t, err)
 			if seq < 45 {
 				r.tended()
 			}
@@ -266,7 +267,7 @@ func TestScrubberResumes(t *testing.T) {
 		q, _ := r.open(1)
 		r.fill(q, 1, 6, scrubStep)
 		r.retireAll()
-		r.must(r.fs.FlipBit("data/journal/0000000006.pack", 5000, 1))
+		must.Succeed(r.t, r.fs.FlipBit("data/journal/0000000006.pack", 5000, 1))
 		for range 3 {
 			r.restart()
 			time.Sleep(scrubDelay + 5*scrubPause/2)
@@ -314,9 +315,9 @@ func TestStartOnADiskThatKeepsFilling(t *testing.T) {
 	r.fill(q, 1, 10, 1000)
 	r.stop()
 	r.leave(0)
-	r.must(ReleaseReserve(r.fs, "data"))
+	must.Succeed(r.t, ReleaseReserve(r.fs, "data"))
 	r.leave(0)
-	r.must(vfs.ReplaceFile(UsingReserve(r.fs, "data"), "identity", []byte("node")))
+	must.Succeed(r.t, vfs.ReplaceFile(UsingReserve(r.fs, "data"), "identity", []byte("node")))
 	for seq := uint64(1); seq <= 10; seq++ {
 		r.leave(0)
 		r.start()
@@ -332,27 +333,27 @@ func TestQueueThatFillsTheDiskIsSetAsideInParts(t *testing.T) {
 	q, _ := r.open(1)
 	r.fillInSteps(q, 280, 100_000)
 	r.tended()
-	r.must(q.Close())
+	must.Succeed(r.t, q.Close())
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := r.s.SetAsideContext(ended, 1, Label{}); !errors.Is(err, context.Canceled) || len(r.files("data/aside")) > 0 {
 		t.Fatalf("%v; set aside: %v", err, r.files("data/aside"))
 	}
 	_, err := r.s.SetAside(1)
-	r.must(err)
+	must.Succeed(r.t, err)
 	sets, err := r.s.QuarantineSets()
-	r.must(err)
+	must.Succeed(r.t, err)
 	var last uint64
 	for _, set := range sets {
 		aside, err := r.s.OpenQuarantineSet(set.Name)
-		r.must(err)
+		must.Succeed(r.t, err)
 		for e, err := range aside.Messages() {
 			last++
 			if err != nil || e.Seq != last {
 				t.Fatalf("message %d in the place of %d: %v", e.Seq, last, err)
 			}
 		}
-		r.must(aside.Close())
+		must.Succeed(r.t, aside.Close())
 	}
 	if last != 280 || len(r.s.IDs()) > 0 {
 		t.Errorf("%d messages were set aside; queues: %v", last, r.s.IDs())

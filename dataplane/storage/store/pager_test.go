@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/base/files/vfs/memfs"
+	"warren/metadata/base/must"
 )
 
 // Publishers that wait because transient messages found no room on the disk go on once there is room, even if no client does anything.
@@ -25,7 +26,7 @@ func TestPagerTriesAgainAfterAFullDisk(t *testing.T) {
 			e := testEntry(seq, 1000)
 			e.Message.Persistent = false
 			_, err := q.Append(e)
-			r.must(err)
+			must.Succeed(r.t, err)
 		}
 		r.flush()
 		synctest.Wait()
@@ -34,7 +35,7 @@ func TestPagerTriesAgainAfterAFullDisk(t *testing.T) {
 		}
 		r.fs.Fault(nil)
 		_, err := r.s.Usage()
-		r.must(err)
+		must.Succeed(r.t, err)
 		synctest.Wait()
 		if r.s.Backpressure() != nil || r.s.IsOverloaded() {
 			t.Errorf("the disk has room, but publishers are still held, with %d bytes in memory", r.s.BodyBytes())

@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/pack"
 	"warren/dataplane/storage/record"
+	"warren/metadata/base/must"
 )
 
 // This file tests when the janitor and the pager decide to work, and when they slow the publishers.
@@ -84,7 +85,7 @@ func TestThresholdsOfMemory(t *testing.T) {
 			wantEqual(r, "it pages, blocks and is overloaded", got, [3]bool{c.pages, c.blocks, c.overloaded})
 			wantEqual(r, "calls of OnOverload", overloads, c.overloads)
 			_, err := r.s.Usage()
-			r.must(err)
+			must.Succeed(r.t, err)
 			wantEqual(r, "Usage wakes the pager", woken(r.s.wakePager), c.pages)
 		}
 	})
@@ -93,7 +94,7 @@ func TestThresholdsOfMemory(t *testing.T) {
 // fillQueue opens a queue with so many messages of 1000 bytes, and returns it with the memory that each takes.
 func (r *idleStore) fillQueue(id backingqueue.ID, o backingqueue.Options, n uint64) (q *queue, each int64) {
 	h, _, err := r.s.Open(id, o)
-	r.must(err)
+	must.Succeed(r.t, err)
 	r.fill(h, 1, n, 1000)
 	r.flush()
 	return h.(*handle).q, cost(new(testEntry(1, 1000)))
@@ -107,13 +108,13 @@ func TestPagerBeginsAboveTheBudgetAndFreesASixteenthMore(t *testing.T) {
 			large, each := r.fillQueue(3, backingqueue.Options{Durable: durable}, 30)
 			wantEqual(r, "queues by memory", len(r.s.byMemory()), 2)
 			r.s.SetBudget(32 * each)
-			r.must(r.s.page())
+			must.Succeed(r.t, r.s.page())
 			wantEqual(r, "messages in memory at the budget", large.inRAM, 30)
 			r.s.SetBudget(32*each - 16)
-			r.must(r.s.page())
+			must.Succeed(r.t, r.s.page())
 			wantEqual(r, "messages in memory of the small and the large queue", [2]int{small.inRAM, large.inRAM}, [2]int{2, 27})
 			freed, err := large.pageOut(2*each, false)
-			r.must(err)
+			must.Succeed(r.t, err)
 			wantEqual(r, "freed bytes", freed, 2*each)
 		})
 	}
@@ -184,10 +185,10 @@ func TestKeptQueuesAreGivenUpByRankUnlessOneIsTooLargeByItself(t *testing.T) {
 func TestOnlyAClosedQueueWithMessagesIsListedAsKept(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		empty, _ := r.open(2)
-		r.must(empty.Close())
+		must.Succeed(r.t, empty.Close())
 		wantEqual(r, "both may be kept", r.s.Keep(1, 1) && r.s.Keep(2, 2), true)
 		wantEqual(r, "listed queues", len(r.s.keptQueues.byID), 0)
-		r.must(errors.Join(r.s.Discard(1), r.s.Discard(2), r.s.Discard(3)))
+		must.Succeed(r.t, errors.Join(r.s.Discard(1), r.s.Discard(2), r.s.Discard(3)))
 		wantEqual(r, "queues", r.s.IDs(), []backingqueue.ID{1})
 	})
 }
@@ -266,7 +267,7 @@ func TestQueueIsCopiedIntoQuarantineAtOnceIfItIsSmallOrTheDiskHasRoom(t *testing
 		} {
 			r.leave(c.free)
 			copied, err := (&asideMover{s: r.s}).tryAtOnce(c.size, func() error { return nil })
-			r.must(err)
+			must.Succeed(r.t, err)
 			wantEqual(r, "copied at once", copied, c.copied)
 		}
 	})

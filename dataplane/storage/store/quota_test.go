@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/base/files/vfs/memfs"
+	"warren/metadata/base/must"
 )
 
 func TestRefusalIsBlamedOnAQuotaOnlyIfTheDiskReportsRoom(t *testing.T) {
@@ -46,10 +47,10 @@ func TestUsageUnderAQuotaRaisesTheLeastFreeSpace(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		r.d.quota.unlisted.Store(100)
 		r.s.NoteNoRoom(0)
-		r.must(r.s.measure())
+		must.Succeed(r.t, r.s.measure())
 		r.d.quota.unlisted.Store(0)
 		u, err := r.s.Usage()
-		r.must(err)
+		must.Succeed(r.t, err)
 		wantEqual(r, "free space", int64(u.Free), r.reported())
 		wantEqual(r, "least free space", int64(u.MinFree), r.reported()-100+2*smallFloor)
 		wantEqual(r, "bytes that are missing", r.d.missing.Load(), 2*smallFloor-100)
@@ -79,7 +80,7 @@ func TestProbeFindsOutWhetherAQuotaWasRaised(t *testing.T) {
 		wantEqual(r, "probes in an alarm without a quota", probes, 0)
 		r.leave(5 * smallFloor)
 		r.s.NoteNoRoom(0)
-		r.must(r.s.measure())
+		must.Succeed(r.t, r.s.measure())
 		probeAfter(probeEvery-1, 0)
 		wantEqual(r, "probes before their time", probes, 0)
 		probeAfter(1, smallFloor/2)
@@ -96,11 +97,11 @@ func TestProbeFindsOutWhetherAQuotaWasRaised(t *testing.T) {
 func TestFillerWritesExactlyItsPart(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		f, err := r.fs.Create("data/filler")
-		r.must(err)
+		must.Succeed(r.t, err)
 		before := r.fs.Count(memfs.OpWrite)
-		r.must(writeFiller(f, 100, 100+mib))
+		must.Succeed(r.t, writeFiller(f, 100, 100+mib))
 		wantEqual(r, "writes", r.fs.Count(memfs.OpWrite)-before, 1)
-		r.must(writeFiller(f, 100, 200+mib))
+		must.Succeed(r.t, writeFiller(f, 100, 200+mib))
 		wantEqual(r, "size", r.sizeOf("filler"), 200+mib)
 		r.leave(0)
 		wantEqual(r, "it fails on a full disk", noRoom(writeFiller(f, 2*mib, 2*mib+1)), true)

@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/base/memory"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/must"
 )
 
 // TestSpaceReturns fills a small disk with a random mix of queues, removes a random part of the messages, and expects their room back,
@@ -68,7 +69,7 @@ func testSpaceReturns(t *testing.T, seed uint64) {
 		}
 		m.verify()
 	}
-	m.must(m.s.j.Err())
+	must.Succeed(m.t, m.s.j.Err())
 }
 
 func (m *mix) reopen() {
@@ -89,7 +90,7 @@ func (m *mix) publishUntilBlocked() (written int64) {
 				break
 			}
 			_, err := q.Append(e)
-			m.must(err)
+			must.Succeed(m.t, err)
 			m.held[i] = append(m.held[i], e.Seq)
 			written += q.Stats().Stored - before.Stored
 			batch += len(e.Message.Body)
@@ -115,11 +116,11 @@ func (m *mix) removeSome() (removed int64) {
 			every := 2 + m.rng.IntN(10)
 			m.removeWhere(i, func(int) bool { return m.rng.IntN(every) == 0 })
 		case 3:
-			m.must(q.Delete())
+			must.Succeed(m.t, q.Delete())
 			m.queues[i], _ = m.open(id)
 			m.held[i] = nil
 		case 4:
-			m.must(q.Close())
+			must.Succeed(m.t, q.Close())
 			m.deleteThroughQuarantine(id)
 			m.queues[i], _ = m.open(id)
 			m.held[i] = nil
@@ -141,7 +142,7 @@ func (m *mix) removeWhere(i int, goes func(n int) bool) {
 		}
 	}
 	_, err := m.queues[i].Remove(ranges)
-	m.must(err)
+	must.Succeed(m.t, err)
 	m.held[i] = kept
 }
 
@@ -158,8 +159,8 @@ func (m *mix) deleteThroughQuarantine(id backingqueue.ID) {
 	if err != nil || len(sets) != 1 || sets[0].Messages != len(m.held[id-1]) {
 		m.t.Fatalf("the quarantine of %d messages: %+v, %v", len(m.held[id-1]), sets, err)
 	}
-	m.must(errors.Join(m.fs.RemoveAll(sets[0].Path), m.fs.SyncDir("data/aside")))
-	m.must(<-done)
+	must.Succeed(m.t, errors.Join(m.fs.RemoveAll(sets[0].Path), m.fs.SyncDir("data/aside")))
+	must.Succeed(m.t, <-done)
 }
 
 func (m *mix) verify() {
@@ -258,7 +259,7 @@ func TestJanitorKeepsToItsPool(t *testing.T) {
 		}
 		r.retireAll()
 		r.s.work.Lock()
-		r.must(r.s.copyPacks(r.s.packs.Files()))
+		must.Succeed(r.t, r.s.copyPacks(r.s.packs.Files()))
 		r.s.work.Unlock()
 		r.tended()
 		const buffersAndIndex = 3 << 20
@@ -279,9 +280,9 @@ func TestLargeMessageIsFoundDamagedWhileItIsCopied(t *testing.T) {
 	r.fill(q, 1, 3, 3<<20)
 	r.retireAll()
 	r.restart()
-	r.must(r.fs.FlipBit("data/journal/0000000001.pack", 5<<20, 1))
+	must.Succeed(r.t, r.fs.FlipBit("data/journal/0000000001.pack", 5<<20, 1))
 	r.s.work.Lock()
-	r.must(r.s.copyPacks(r.s.packs.Files()))
+	must.Succeed(r.t, r.s.copyPacks(r.s.packs.Files()))
 	r.s.work.Unlock()
 	q, _ = r.open(1)
 	r.check(q, 1, 3, 2)

@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/must"
 )
 
 // underQuota is a disk that reports so many bytes as free beyond what it takes.
@@ -27,7 +28,7 @@ func (d underQuota) Space(path string) (vfs.Space, error) {
 func (r *rig) alarmed() bool {
 	r.t.Helper()
 	u, err := r.s.Usage()
-	r.must(err)
+	must.Succeed(r.t, err)
 	return u.Free < max(u.MinFree, uint64(r.s.space.low.Load()))
 }
 
@@ -48,7 +49,7 @@ func tinyDisk(t *testing.T, hidden uint64) *rig {
 	r.fs.Limit(12 << 20)
 	r.o.FS = underQuota{r.fs, hidden}
 	r.stop()
-	r.must(r.fs.RemoveAll("data")) // it has the reserve of a large disk
+	must.Succeed(r.t, r.fs.RemoveAll("data")) // it has the reserve of a large disk
 	r.start()
 	return r
 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/metadata/base/must"
 )
 
 // refusalCountingDisk counts the writes of the journal that find no room.
@@ -56,8 +57,8 @@ func TestRefusedWriteGetsWhatItLacksFromTheReserve(t *testing.T) {
 			r.s.work.Lock()
 			defer r.s.work.Unlock()
 			r.s.space.left.Store(0) // so that the journal allocates nothing ahead in its next file
-			r.must(r.s.j.RotateAndFlush())
-			r.must(r.s.measure())
+			must.Succeed(r.t, r.s.j.RotateAndFlush())
+			must.Succeed(r.t, r.s.measure())
 			synctest.Wait()
 			r.leave(c.free)
 			r.fill(q, 1, 1, int(c.size))

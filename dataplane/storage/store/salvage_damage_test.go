@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/must"
 )
 
 // setOf sets the messages 1 to count aside, and returns the description of their set.
@@ -19,9 +20,9 @@ func (r *rig) setOf(count uint64, size int) QuarantineSet {
 		for seq := uint64(1); seq <= count && yield(testEntry(seq, size), nil); seq++ {
 		}
 	})
-	r.must(err)
+	must.Succeed(r.t, err)
 	sets, err := r.s.QuarantineSets()
-	r.must(err)
+	must.Succeed(r.t, err)
 	return sets[len(sets)-1]
 }
 
@@ -31,7 +32,7 @@ func TestAsideWithADamagedDescription(t *testing.T) {
 		for _, content := range []string{"", `{"version":1,"mess`, `{"vdrsion":1,"last":5,"messages":5}`, `{"version":1,"last":5,"messages":"5"}`} {
 			r := newRig(t, Options{})
 			set := r.setOf(10, 60)
-			r.must(vfs.ReplaceFile(r.fs, set.Path+"/"+file, []byte(content)))
+			must.Succeed(r.t, vfs.ReplaceFile(r.fs, set.Path+"/"+file, []byte(content)))
 			sets, err := r.s.QuarantineSets()
 			if err != nil || len(sets) != 1 || sets[0].Messages != 10 || sets[0].Published != 0 {
 				t.Fatalf("%s holds %q, and the sets are %+v, %v", file, content, sets, err)
@@ -68,7 +69,7 @@ func TestAsideWithAnUnreadableSector(t *testing.T) {
 func TestAsideWithAMissingSegment(t *testing.T) {
 	r := newRig(t, Options{JournalFileSize: 2000})
 	set := r.setOf(100, 60)
-	r.must(r.fs.Remove(set.Path + "/0000000002.segment"))
+	must.Succeed(r.t, r.fs.Remove(set.Path+"/0000000002.segment"))
 	a := r.aside(set.Name)
 	if got := seqsOf(t, a); len(got) == 100 || len(a.Damage) != 1 {
 		t.Errorf("%d of 100 messages can be read, and the damage is %q", len(got), a.Damage)

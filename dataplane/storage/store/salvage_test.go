@@ -9,6 +9,7 @@ import (
 
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/must"
 )
 
 func seqsOf(t *testing.T, a *QuarantineReader) (seqs []uint64) {
@@ -140,20 +141,20 @@ func TestFreePublishedDeletesOnlyWhatIsPublishedOnATightDisk(t *testing.T) {
 	set := r.setOf(100, 60)
 	files := func() int {
 		names, err := r.fs.ReadDir(set.Path)
-		r.must(err)
+		must.Succeed(r.t, err)
 		return len(names)
 	}
 	a := r.aside(set.Name)
-	r.must(a.Mark(60, 60))
+	must.Succeed(r.t, a.Mark(60, 60))
 	before := files()
-	r.must(a.FreePublished())
+	must.Succeed(r.t, a.FreePublished())
 	if files() != before {
 		t.Errorf("a disk with room has %d of the set's %d files left", files(), before)
 	}
 
 	r.s.space.nearAlarm.Store(true)
-	r.must(a.FreePublished())
-	r.must(a.Close())
+	must.Succeed(r.t, a.FreePublished())
+	must.Succeed(r.t, a.Close())
 	a = r.aside(set.Name)
 	if got := seqsOf(t, a); files() >= before || !slices.Equal(got, run(61, 100)) || len(a.Damage) > 0 {
 		t.Errorf("%d of %d files are left, with the messages %v and the damage %q", files(), before, got, a.Damage)

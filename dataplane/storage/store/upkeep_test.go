@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/pack"
+	"warren/metadata/base/must"
 )
 
 // This file tests single steps of the janitor and the scrubber, and what a start finds after them.
@@ -15,7 +16,7 @@ import (
 // usePacks switches an idle store to packs.
 func (r *idleStore) usePacks() {
 	r.s.UsePacks()
-	r.must(r.s.raiseLayout())
+	must.Succeed(r.t, r.s.raiseLayout())
 }
 
 func TestFilesAreDeletedAtOnceOnATightDiskOrByALateJanitor(t *testing.T) {
@@ -25,7 +26,7 @@ func TestFilesAreDeletedAtOnceOnATightDiskOrByALateJanitor(t *testing.T) {
 			wantEqual(r, "at once on a tight disk", r.s.deletesAtOnce(), true)
 			r.d.nearAlarm.Store(false)
 			r.fill(r.q, uint64(seq)+2, 1, 10)
-			r.must(r.s.j.RotateAndFlush())
+			must.Succeed(r.t, r.s.j.RotateAndFlush())
 			wantEqual(r, "at once", r.s.deletesAtOnce(), atOnce)
 		}
 	})
@@ -57,7 +58,7 @@ func TestTightDiskRetiresTheCurrentFileIfThatFreesEnough(t *testing.T) {
 		r.flush()
 		r.leaveFree(2*smallFloor - 1)
 		worked, err := r.s.retireDue()
-		r.must(err)
+		must.Succeed(r.t, err)
 		wantEqual(r, "it has worked", worked, true)
 		wantEqual(r, "packs", len(r.s.packs.Files()), 1)
 		wantEqual(r, "files of the queue", r.q.Files(), 1)
@@ -73,7 +74,7 @@ func TestSmallerPacksAreCompactedIfTheEmptiestDoesNotFit(t *testing.T) {
 		r.listPack(40*mib, 2*mib)
 		r.leaveFree(smallFloor)
 		worked, err := r.s.compact()
-		r.must(err)
+		must.Succeed(r.t, err)
 		wantEqual(r, "it has worked", worked, true)
 		wantEqual(r, "live bytes of the small pack", r.s.packs.Files()[0].Live, 0)
 	})
@@ -87,16 +88,16 @@ func TestScrubberGoesOnWhereItHasStopped(t *testing.T) {
 				r.t.Errorf("%s: it goes on at %d after %v, want %d after %v", when, gotFrom, gotWait, from, wait)
 			}
 		}
-		r.must(r.s.scrubPacks(0))
+		must.Succeed(r.t, r.s.scrubPacks(0))
 		wantEqual(r, "size of its file without packs", r.sizeOf(scrubProgressFile), 0)
 		wantProgress("without packs", 0, r.s.o.ScrubEvery)
 		r.usePacks()
 		r.retireAll()
-		r.must(vfs.WriteFile(r.fs, r.s.dir(scrubProgressFile), []byte("version 1, from pack 7, at")))
+		must.Succeed(r.t, vfs.WriteFile(r.fs, r.s.dir(scrubProgressFile), []byte("version 1, from pack 7, at")))
 		wantProgress("with a damaged file", 0, scrubDelay)
 		r.s.noteScrub(pack.IDBits+1, time.Hour)
 		wantProgress("after a stop", pack.IDBits+1, time.Hour)
-		r.must(r.s.scrubPacks(0))
+		must.Succeed(r.t, r.s.scrubPacks(0))
 		wantProgress("after a whole pass", 0, r.s.o.ScrubEvery)
 		wantEqual(r, "a sound pack counts as damaged", r.s.packs.Files()[0].Damaged, false)
 	})
@@ -105,15 +106,15 @@ func TestScrubberGoesOnWhereItHasStopped(t *testing.T) {
 func TestDamagedRecordIsWrittenAgainFromMemory(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		r.fill(r.q, 2, 2, 100)
-		r.must(r.s.j.RotateAndFlush())
+		must.Succeed(r.t, r.s.j.RotateAndFlush())
 		for seq := uint64(1); seq <= 2; seq++ {
 			it, _ := r.q.(*handle).q.idx.get(seq)
-			r.must(r.fs.FlipBit(r.s.j.Path(it.file), int64(it.off+it.size-1), 0))
+			must.Succeed(r.t, r.fs.FlipBit(r.s.j.Path(it.file), int64(it.off+it.size-1), 0))
 		}
-		r.must(r.s.scrubFrom(0))
+		must.Succeed(r.t, r.s.scrubFrom(0))
 		r.flush()
 		r.s.SetBudget(0)
-		r.must(r.s.page())
+		must.Succeed(r.t, r.s.page())
 		r.check(r.q, 1, 3)
 	})
 }
@@ -125,12 +126,12 @@ func TestChangesOfPositionsAndOriginsOutliveARestart(t *testing.T) {
 		_, setErr := r.q.SetOrigin(origin)
 		_, otherErr := r.q.SetOrigin(backingqueue.Origin{Ref: 3})
 		_, closeErr := r.q.CloseOrigin(3)
-		r.must(errors.Join(skipErr, setErr, otherErr, closeErr))
+		must.Succeed(r.t, errors.Join(skipErr, setErr, otherErr, closeErr))
 		for _, number := range []uint64{4, 6} {
 			e := testEntry(r.q.Stats().NextSeq, 1)
 			e.Ref, e.Number = 2, number
 			_, err := r.q.Append(e)
-			r.must(err)
+			must.Succeed(r.t, err)
 			origin.Number = max(origin.Number, number)
 			wantEqual(r, "origins", r.q.Origins(), []backingqueue.Origin{origin})
 		}
@@ -148,9 +149,9 @@ func TestClosedDurableQueueKeepsOnlyItsPersistentMessages(t *testing.T) {
 			e := testEntry(seq, 1)
 			e.Message.Persistent = seq == 4
 			_, err := r.q.Append(e)
-			r.must(err)
+			must.Succeed(r.t, err)
 		}
-		r.must(r.q.Close())
+		must.Succeed(r.t, r.q.Close())
 		q, _ := r.open(1)
 		held, _ := q.(*handle).Positions()
 		wantEqual(r, "positions", positions(held), []uint64{1, 4})
@@ -170,7 +171,7 @@ func TestPendingWritesAreNotFree(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		r.leave(20 * mib)
 		r.fill(r.q, 2, 1, 2*mib)
-		r.must(r.s.measure())
+		must.Succeed(r.t, r.s.measure())
 		unwritten := r.s.unwritten()
 		wantEqual(r, "the message is not written", unwritten > 0, true)
 		wantEqual(r, "free space", r.d.free.Load(), 20*mib-unwritten)
@@ -182,7 +183,7 @@ func TestMoveIntoQuarantineIsPromisedTheSizeOfItsNextSegment(t *testing.T) {
 		r.retireAll()
 		q := r.q.(*handle).q
 		m := &asideMover{s: r.s, q: q, progress: moveProgress{entry: backingqueue.Entry{Seq: 1}}}
-		r.must((&moveRound{s: r.s}).addSourceOf(m))
+		must.Succeed(r.t, (&moveRound{s: r.s}).addSourceOf(m))
 		wantEqual(r, "promised bytes", r.d.moving.Load(), q.segs.Files()[0].Size)
 	})
 }
@@ -191,7 +192,7 @@ func TestMoveIntoQuarantineMakesAPackOfAJournalFileFirst(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		r.usePacks()
 		round := &moveRound{s: r.s}
-		r.must(round.addSourceOf(&asideMover{s: r.s, q: r.q.(*handle).q, progress: moveProgress{entry: backingqueue.Entry{Seq: 1}}}))
+		must.Succeed(r.t, round.addSourceOf(&asideMover{s: r.s, q: r.q.(*handle).q, progress: moveProgress{entry: backingqueue.Entry{Seq: 1}}}))
 		p := r.s.packs.Files()[0]
 		wantEqual(r, "sources", round.sources, []moveSource{{file: p.ID}})
 		wantEqual(r, "promised bytes", r.d.moving.Load(), copySize(p))

@@ -12,27 +12,21 @@ import (
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
 	"warren/ctl/server"
+	"warren/metadata/base/must"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func TestRehearsalProvesABackupAndCleansUp(t *testing.T) {
 	backups, work := t.TempDir(), t.TempDir()
-	must(t, os.CopyFS(backups, os.DirFS("../../../backup/archive/testdata/v1")))
+	must.Succeed(t, os.CopyFS(backups, os.DirFS("../../../backup/archive/testdata/v1")))
 	_, killed, err := makeDir(work)
-	must(t, errors.Join(err, killed.Close()))
+	must.Succeed(t, errors.Join(err, killed.Close()))
 	running, owner, err := makeDir(work)
-	must(t, err)
+	must.Succeed(t, err)
 	defer owner.Close()
 
 	rehearse := func() *backup.RestoreResult {
 		dir, err := archive.Open(backups)
-		must(t, err)
+		must.Succeed(t, err)
 		defer dir.Close()
 		var n *Node
 		r, err := backup.Rehearse(t.Context(), dir, backup.RehearseOptions{
@@ -41,14 +35,14 @@ func TestRehearsalProvesABackupAndCleansUp(t *testing.T) {
 				return func(ctx context.Context, _, _ string) (backup.Connection, error) { return n.Dial(ctx) }, err
 			},
 		})
-		must(t, err)
-		must(t, n.Close())
+		must.Succeed(t, err)
+		must.Succeed(t, n.Close())
 		return r
 	}
 	if r := rehearse(); len(r.Losses)+len(r.Failures) > 0 || r.Queues[0].Messages != 3 {
 		t.Errorf("the rehearsal of a whole backup gives %+v", r)
 	}
-	must(t, os.Truncate(filepath.Join(backups, "data", "20261225T210045Z-000001.messages"), 30))
+	must.Succeed(t, os.Truncate(filepath.Join(backups, "data", "20261225T210045Z-000001.messages"), 30))
 	if r := rehearse(); len(r.Losses) != 1 || r.Queues[0].Messages != 2 {
 		t.Errorf("the rehearsal of a damaged backup gives %+v", r)
 	}

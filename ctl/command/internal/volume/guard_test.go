@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/metadata/base/must"
 )
 
 // machine is a directory tree in which a volume is mounted by renaming it over its mount point.
@@ -32,33 +33,26 @@ func (m *machine) Volume(dir string) (string, bool) {
 
 func (m *machine) path(name string) string { return filepath.Join(m.top, name) }
 
-func (m *machine) must(errs ...error) {
-	m.t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		m.t.Fatal(err)
-	}
-}
-
 // mount covers a directory with a volume, which is empty if its name is new.
 func (m *machine) mount(volume, point string) {
 	m.t.Helper()
-	m.must(os.MkdirAll(m.path(volume), 0o700), os.MkdirAll(m.path(point), 0o700),
+	must.Succeed(m.t, os.MkdirAll(m.path(volume), 0o700), os.MkdirAll(m.path(point), 0o700),
 		os.Rename(m.path(point), m.path("covered")), os.Rename(m.path(volume), m.path(point)))
 	m.roots[m.path(point)] = "/"
 }
 
 func (m *machine) unmount(volume, point string) {
 	m.t.Helper()
-	m.must(os.Rename(m.path(point), m.path(volume)), os.Rename(m.path("covered"), m.path(point)))
+	must.Succeed(m.t, os.Rename(m.path(point), m.path(volume)), os.Rename(m.path("covered"), m.path(point)))
 	delete(m.roots, m.path(point))
 }
 
 // start does what a node does, and returns the mount points whose volumes were replaced.
 func (m *machine) start() []string {
 	m.t.Helper()
-	m.must(m.Check())
+	must.Succeed(m.t, m.Check())
 	replaced, err := m.Record()
-	m.must(err, os.MkdirAll(m.DataDir, 0o700))
+	must.Succeed(m.t, err, os.MkdirAll(m.DataDir, 0o700))
 	return replaced
 }
 
@@ -93,7 +87,7 @@ func TestVolumeBehindALink(t *testing.T) {
 	for _, target := range []string{"mnt/disk", "mnt/disk/warren"} {
 		m := newMachine(t, "data")
 		m.mount("disk", "mnt/disk")
-		m.must(os.MkdirAll(m.path(target), 0o700), os.Symlink(target, m.DataDir))
+		must.Succeed(m.t, os.MkdirAll(m.path(target), 0o700), os.Symlink(target, m.DataDir))
 		m.start()
 		m.unmount("disk", "mnt/disk")
 		m.refusal("mnt/disk")
@@ -115,8 +109,8 @@ func TestNewEmptyVolumeIsAcceptedAndGuarded(t *testing.T) {
 
 func TestVolumeCanBeGivenUp(t *testing.T) {
 	for name, giveUp := range map[string]func(m *machine){
-		"the note is deleted": func(m *machine) { m.must(os.Remove(m.refusal("data").Note)) },
-		"the data are copied": func(m *machine) { m.must(os.CopyFS(m.DataDir, os.DirFS(m.path("disk")))) },
+		"the note is deleted": func(m *machine) { must.Succeed(m.t, os.Remove(m.refusal("data").Note)) },
+		"the data are copied": func(m *machine) { must.Succeed(m.t, os.CopyFS(m.DataDir, os.DirFS(m.path("disk")))) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t, "data")
@@ -125,7 +119,7 @@ func TestVolumeCanBeGivenUp(t *testing.T) {
 			m.unmount("disk", "data")
 			giveUp(m)
 			m.start()
-			m.must(os.RemoveAll(m.DataDir))
+			must.Succeed(m.t, os.RemoveAll(m.DataDir))
 			m.start()
 		})
 	}
@@ -135,7 +129,7 @@ func TestNoteGoesToTheNextPlaceIfItCannotBeWritten(t *testing.T) {
 	m := newMachine(t, "data")
 	m.mount("disk", "data")
 	files := m.noteFiles(dependency{m.DataDir, m.DataDir})
-	block := func(file string) { m.must(os.MkdirAll(filepath.Join(file+vfs.NextSuffix, "full"), 0o700)) } // permissions would not stop root
+	block := func(file string) { must.Succeed(m.t, os.MkdirAll(filepath.Join(file+vfs.NextSuffix, "full"), 0o700)) } // permissions would not stop root
 	block(files[0])
 	m.start()
 	m.unmount("disk", "data")
@@ -143,7 +137,7 @@ func TestNoteGoesToTheNextPlaceIfItCannotBeWritten(t *testing.T) {
 		t.Errorf("the note is %s, want %s", note, files[1])
 	}
 	m.mount("disk", "data")
-	m.must(os.Remove(files[1]))
+	must.Succeed(m.t, os.Remove(files[1]))
 	block(files[1])
 	if _, err := m.Record(); err == nil {
 		t.Error("no note could be written, and there is no error")
@@ -155,7 +149,7 @@ func TestDamagedNoteStillGuards(t *testing.T) {
 	m.mount("disk", "data")
 	m.start()
 	m.unmount("disk", "data")
-	m.must(os.WriteFile(m.refusal("data").Note, nil, 0o600))
+	must.Succeed(m.t, os.WriteFile(m.refusal("data").Note, nil, 0o600))
 	m.refusal("data")
 }
 
@@ -165,7 +159,7 @@ func TestNotesOfRemovedNodesDoNotPileUp(t *testing.T) {
 	for _, dir := range []string{"tmp/a", "tmp/b", "tmp/c"} {
 		m.DataDir = m.path(dir)
 		m.start()
-		m.must(os.RemoveAll(m.path("tmp/a")))
+		must.Succeed(m.t, os.RemoveAll(m.path("tmp/a")))
 	}
 	if notes, _ := filepath.Glob(m.path(notePrefix + "*")); len(notes) != 2 {
 		t.Errorf("the notes are %q, want those of b and c", notes)

@@ -5,19 +5,15 @@ import (
 	"io/fs"
 	"os"
 	"testing"
+
+	"warren/metadata/base/must"
 )
 
 func TestAnchoredKnowsItsDirectory(t *testing.T) {
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	root := t.TempDir() + "/data"
-	must(os.MkdirAll(root+"/part", 0o700))
+	must.Succeed(t, os.MkdirAll(root+"/part", 0o700))
 	a := Anchor(OS{}, root)
-	must(a.Pin(".", "part", "absent"))
+	must.Succeed(t, a.Pin(".", "part", "absent"))
 	defer a.Unpin()
 	refuses := func(missing bool) {
 		t.Helper()
@@ -28,14 +24,14 @@ func TestAnchoredKnowsItsDirectory(t *testing.T) {
 			}
 		}
 	}
-	must(os.Rename(root, root+".away"))
+	must.Succeed(t, os.Rename(root, root+".away"))
 	refuses(true)
-	must(os.MkdirAll(root+"/part", 0o700))
+	must.Succeed(t, os.MkdirAll(root+"/part", 0o700))
 	refuses(false)
-	must(os.RemoveAll(root))
-	must(os.Rename(root+".away", root))
-	must(a.Check())
-	must(os.Remove(root + "/part"))
-	must(os.Mkdir(root+"/part", 0o700)) // it would get the same inode number if that were free
+	must.Succeed(t, os.RemoveAll(root))
+	must.Succeed(t, os.Rename(root+".away", root))
+	must.Succeed(t, a.Check())
+	must.Succeed(t, os.Remove(root+"/part"))
+	must.Succeed(t, os.Mkdir(root+"/part", 0o700)) // it would get the same inode number if that were free
 	refuses(false)
 }

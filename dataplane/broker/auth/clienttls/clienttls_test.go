@@ -20,13 +20,14 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 )
 
 // The files were written by OpenSSL 3.0 from one key; the password is "secret".
 func TestEncryptedKeys(t *testing.T) {
 	read := func(name string) []byte {
 		text, err := os.ReadFile("testdata/" + name + ".pem")
-		must(t, err)
+		must.Succeed(t, err)
 		return text
 	}
 	parse := func(text []byte) (any, error) {
@@ -37,10 +38,10 @@ func TestEncryptedKeys(t *testing.T) {
 		return x509.ParsePKCS8PrivateKey(block.Bytes)
 	}
 	want, err := parse(read("plain"))
-	must(t, err)
+	must.Succeed(t, err)
 	for _, name := range []string{"plain", "aes256", "aes128-sha1", "aes192-sha512", "des3", "rfc1421"} {
 		text, err := decryptKey(read(name), []byte("secret"))
-		must(t, err)
+		must.Succeed(t, err)
 		if got, err := parse(text); err != nil || !want.(*ecdsa.PrivateKey).Equal(got) {
 			t.Errorf("%s: another key, or none: %v", name, err)
 		}
@@ -61,7 +62,7 @@ func TestEncryptedKeys(t *testing.T) {
 // A file that was cut off is refused, and one with a wrong bit harms nobody.
 func TestDamagedKeys(t *testing.T) {
 	text, err := os.ReadFile("testdata/aes256.pem")
-	must(t, err)
+	must.Succeed(t, err)
 	block, _ := pem.Decode(text)
 	for i, b := range block.Bytes {
 		if _, err := decryptPKCS8(block.Bytes[:i], []byte("secret")); err == nil {

@@ -13,6 +13,7 @@ import (
 
 	"warren/dataplane/base/watchdog"
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 )
 
 // A pipe without a writer stands for a file system that hangs.
@@ -23,13 +24,13 @@ func TestFilesThatHangHoldUpNoHandshake(t *testing.T) {
 	var o config.ClientTLS
 	o.CertFile, o.KeyFile = write(t, dir, "cert.pem", first.certPEM()), write(t, dir, "key.pem", first.keyPEM(t))
 	f, err := Open(o, slog.New(slog.DiscardHandler))
-	must(t, err)
+	must.Succeed(t, err)
 	uses := func(want *identity) bool {
 		now = now.Add(time.Minute)
 		return bytes.Equal(f.newest(now).Certificates[0].Certificate[0], want.Raw)
 	}
-	must(t, os.Remove(o.CertFile))
-	must(t, syscall.Mkfifo(o.CertFile, 0o600))
+	must.Succeed(t, os.Remove(o.CertFile))
+	must.Succeed(t, syscall.Mkfifo(o.CertFile, 0o600))
 	if !uses(first) {
 		t.Error("the certificate does not stay in use")
 	}
@@ -39,7 +40,7 @@ func TestFilesThatHangHoldUpNoHandshake(t *testing.T) {
 	if lists := StoredLists([]string{dir}); len(lists) != 1 || !errors.Is(lists[0].Err, watchdog.ErrNoAnswer) {
 		t.Errorf("the survey of the directory gives %+v", lists)
 	}
-	must(t, os.Rename(o.CertFile, filepath.Join(dir, "pipe")))
+	must.Succeed(t, os.Rename(o.CertFile, filepath.Join(dir, "pipe")))
 	write(t, dir, "cert.pem", second.certPEM())
 	write(t, dir, "key.pem", second.keyPEM(t))
 	write(t, dir, "pipe", nil)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 )
 
 // listServer answers every download with its content, without a network.
@@ -47,10 +48,10 @@ func TestDownloadedListIsRenewedAfterFiveMinutes(t *testing.T) {
 		root := signer(t, "root")
 		server := &listServer{content: root.list(t, time.Hour)}
 		r, chain := downloadingFrom(server), chainOf(t, root)
-		must(t, r.check(chain))
+		must.Succeed(t, r.check(chain))
 		server.content = root.list(t, time.Hour, 1)
 		time.Sleep(5*time.Minute - time.Second)
-		must(t, r.check(chain))
+		must.Succeed(t, r.check(chain))
 		time.Sleep(time.Second)
 		if err := r.check(chain); !errors.Is(err, errRevoked) || server.asked != 2 {
 			t.Errorf("got %v after %d downloads, want it revoked after 2", err, server.asked)
@@ -83,7 +84,7 @@ func TestLastListOutlastsABadDownload(t *testing.T) {
 			time.Sleep(9 * time.Second)
 			revoked(2)
 			time.Sleep(time.Second)
-			must(t, r.check(chain))
+			must.Succeed(t, r.check(chain))
 		}
 	})
 }
@@ -133,7 +134,7 @@ func TestSessionsAreNotResumed(t *testing.T) {
 				done <- errors.Join(err, here.Close())
 			}()
 			_, err := client.Read(make([]byte, 1)) // a ticket would come before the data
-			must(t, errors.Join(err, <-done, there.Close()))
+			must.Succeed(t, errors.Join(err, <-done, there.Close()))
 			if client.ConnectionState().DidResume {
 				t.Errorf("a session of %s was resumed", tls.VersionName(version))
 			}

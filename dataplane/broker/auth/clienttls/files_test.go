@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 )
 
 // A renewed certificate is used without a restart, and one that cannot be read changes nothing.
@@ -27,7 +28,7 @@ func TestFilesAreReadAgain(t *testing.T) {
 		t.Helper()
 		o.CertFile, o.KeyFile = write(t, dir, "cert.pem", cert.certPEM()), write(t, dir, "key.pem", key.keyPEM(t))
 		for _, name := range []string{o.CertFile, o.KeyFile} {
-			must(t, os.Chtimes(name, now, now))
+			must.Succeed(t, os.Chtimes(name, now, now))
 		}
 	}
 	var log bytes.Buffer
@@ -35,7 +36,7 @@ func TestFilesAreReadAgain(t *testing.T) {
 	first, second := issue(t, &x509.Certificate{}), issue(t, &x509.Certificate{})
 	renew(first, first)
 	f, err := Open(o, logger)
-	must(t, err)
+	must.Succeed(t, err)
 	uses := func(want *identity) bool { return bytes.Equal(f.newest(now).Certificates[0].Certificate[0], want.Raw) }
 
 	now = now.Add(time.Minute)
@@ -54,7 +55,7 @@ func TestFilesAreReadAgain(t *testing.T) {
 		t.Error("the renewed certificate is not used")
 	}
 	renew(first, first)
-	must(t, os.Chtimes(o.CertFile, now.Add(-time.Hour), now.Add(-time.Hour)))
+	must.Succeed(t, os.Chtimes(o.CertFile, now.Add(-time.Hour), now.Add(-time.Hour)))
 	now = now.Add(recheckInterval / 2)
 	if !uses(second) {
 		t.Error("the files are read for each connection")
@@ -151,7 +152,7 @@ func TestClientCertificates(t *testing.T) {
 	} {
 		o.VerifyPeer, o.FailIfNoPeerCert, o.Depth = c.verify, c.required, c.depth
 		f, err := Open(o, slog.New(slog.DiscardHandler))
-		must(t, err)
+		must.Succeed(t, err)
 		here, there := net.Pipe()
 		server := tls.Server(here, f.ServerConfig())
 		pool := x509.NewCertPool()
@@ -180,15 +181,15 @@ func TestRenewedCertificateIsServed(t *testing.T) {
 		first, second := issue(t, &x509.Certificate{}), issue(t, &x509.Certificate{})
 		o := config.ClientTLS{TLS: config.TLS{CertFile: write(t, dir, "cert.pem", first.certPEM()), KeyFile: write(t, dir, "key.pem", first.keyPEM(t))}}
 		f, err := Open(o, slog.New(slog.DiscardHandler))
-		must(t, err)
+		must.Succeed(t, err)
 		served := f.ServerConfig()
 		connect := func() []byte {
 			here, there := net.Pipe()
 			server, client := tls.Server(here, served), tls.Client(there, &tls.Config{InsecureSkipVerify: true})
 			done := make(chan error)
 			go func() { done <- server.Handshake() }()
-			must(t, client.Handshake())
-			must(t, <-done)
+			must.Succeed(t, client.Handshake())
+			must.Succeed(t, <-done)
 			_ = errors.Join(here.Close(), there.Close())
 			return client.ConnectionState().PeerCertificates[0].Raw
 		}
@@ -198,7 +199,7 @@ func TestRenewedCertificateIsServed(t *testing.T) {
 		write(t, dir, "cert.pem", second.certPEM())
 		write(t, dir, "key.pem", second.keyPEM(t))
 		later := time.Now().Add(time.Minute)
-		must(t, errors.Join(os.Chtimes(o.CertFile, later, later), os.Chtimes(o.KeyFile, later, later)))
+		must.Succeed(t, errors.Join(os.Chtimes(o.CertFile, later, later), os.Chtimes(o.KeyFile, later, later)))
 		time.Sleep(recheckInterval)
 		if !bytes.Equal(connect(), second.Raw) {
 			t.Error("a renewed certificate is not served")

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"warren/metadata/base/must"
 )
 
 // identity is a certificate with its key.
@@ -24,16 +26,16 @@ type identity struct {
 func issue(t *testing.T, c *x509.Certificate, by ...*identity) *identity {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
+	must.Succeed(t, err)
 	c.SerialNumber, c.NotBefore, c.NotAfter = big.NewInt(1), time.Unix(1700000000, 0), time.Now().Add(time.Hour)
 	signer := &identity{c, private}
 	if len(by) > 0 {
 		signer = by[0]
 	}
 	der, err := x509.CreateCertificate(rand.Reader, c, signer.Certificate, &private.PublicKey, signer.private)
-	must(t, err)
+	must.Succeed(t, err)
 	parsed, err := x509.ParseCertificate(der)
-	must(t, err)
+	must.Succeed(t, err)
 	return &identity{parsed, private}
 }
 
@@ -44,7 +46,7 @@ func (i *identity) certPEM() []byte {
 func (i *identity) keyPEM(t *testing.T) []byte {
 	t.Helper()
 	der, err := x509.MarshalPKCS8PrivateKey(i.private)
-	must(t, err)
+	must.Succeed(t, err)
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 }
 
@@ -61,13 +63,6 @@ func (i *identity) with(chain ...*identity) []tls.Certificate {
 func write(t *testing.T, dir, name string, text []byte) string {
 	t.Helper()
 	name = filepath.Join(dir, name)
-	must(t, os.WriteFile(name, text, 0o600))
+	must.Succeed(t, os.WriteFile(name, text, 0o600))
 	return name
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -17,28 +17,29 @@ import (
 	"time"
 
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 )
 
 // The lists in testdata/lists were written by OpenSSL 3.0 (ca -gencrl, crl, crl2pkcs7), and name the number 1.
 func TestEveryFormOfAList(t *testing.T) {
 	text, err := os.ReadFile("testdata/authority.pem")
-	must(t, err)
+	must.Succeed(t, err)
 	authority, err := parseCertificates(text)
-	must(t, err)
+	must.Succeed(t, err)
 	files, err := filepath.Glob("testdata/lists/*")
-	must(t, err)
+	must.Succeed(t, err)
 	if len(files) == 0 {
 		t.Fatal("there are no lists")
 	}
 	for _, file := range files {
 		content, err := os.ReadFile(file)
-		must(t, err)
+		must.Succeed(t, err)
 		dir := t.TempDir()
 		write(t, dir, "list", content)
 		var log bytes.Buffer
 		o := config.ClientTLS{Revocation: config.RevocationChain, RevocationLists: config.RevocationLists{Directories: []string{dir}}}
 		r, err := newRevocation(o, slog.New(slog.NewTextHandler(&log, nil)))
-		must(t, err)
+		must.Succeed(t, err)
 		cert := signer(t, "client").Certificate
 		cert.Issuer = authority[0].Subject
 		chains := [][]*x509.Certificate{{cert, authority[0]}}
@@ -55,7 +56,7 @@ func TestEveryFormOfAList(t *testing.T) {
 
 func TestWrappingsOfAList(t *testing.T) {
 	der, err := os.ReadFile("testdata/lists/pkcs7.der")
-	must(t, err)
+	must.Succeed(t, err)
 	for name, content := range map[string]string{
 		"CMS":             string(pem.EncodeToMemory(&pem.Block{Type: "CMS", Bytes: der})),
 		"byte order mark": "\uFEFF" + string(pem.EncodeToMemory(&pem.Block{Type: "PKCS7", Bytes: der})),
@@ -90,11 +91,11 @@ func TestListsThatVouchForNobody(t *testing.T) {
 func TestSubdirectoryOfListsIsReported(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"newer", "..data"} {
-		must(t, os.Mkdir(filepath.Join(dir, name), 0o700))
+		must.Succeed(t, os.Mkdir(filepath.Join(dir, name), 0o700))
 	}
 	var log bytes.Buffer
 	_, err := openDirectory(dir, parseLists, keepLast, slog.New(slog.NewTextHandler(&log, nil)))
-	must(t, err)
+	must.Succeed(t, err)
 	if !strings.Contains(log.String(), "newer: is a directory") || strings.Contains(log.String(), "..data") {
 		t.Errorf("the log has %q", &log)
 	}
@@ -145,10 +146,10 @@ func TestDamagedListStaysInEffect(t *testing.T) {
 	write(t, dir, "list", list)
 	var log bytes.Buffer
 	d, err := openDirectory(dir, parseLists, keepLast, slog.New(slog.NewTextHandler(&log, nil)))
-	must(t, err)
+	must.Succeed(t, err)
 	for name, damage := range map[string]func(){
-		"cut off":      func() { must(t, os.MkdirAll(dir, 0o700)); write(t, dir, "list", list[:len(list)/2]) },
-		"no directory": func() { must(t, os.RemoveAll(dir)) },
+		"cut off":      func() { must.Succeed(t, os.MkdirAll(dir, 0o700)); write(t, dir, "list", list[:len(list)/2]) },
+		"no directory": func() { must.Succeed(t, os.RemoveAll(dir)) },
 	} {
 		log.Reset()
 		damage()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 )
 
 func TestListInCACertFileIsReported(t *testing.T) {
@@ -24,7 +25,7 @@ func TestListInCACertFileIsReported(t *testing.T) {
 		write(t, filepath.Dir(f.options.CACertFile), "ca", slices.Concat(root.certPEM(), appended))
 		f.newest(time.Now().Add(recheckInterval))
 		_, err := OpenService("auth_ldap.ssl_options", config.ServiceTLS{ClientTLS: f.options}, f.log)
-		must(t, err)
+		must.Succeed(t, err)
 		want := 2 // of the listener, and of the service
 		if appended == nil {
 			want = 0

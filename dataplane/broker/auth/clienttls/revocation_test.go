@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 )
 
 func signer(t *testing.T, name string, by ...*identity) *identity {
@@ -33,14 +34,14 @@ func (i *identity) list(t *testing.T, life time.Duration, revoked ...int64) []by
 		l.RevokedCertificateEntries = append(l.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: big.NewInt(serial), RevocationTime: l.ThisUpdate})
 	}
 	der, err := x509.CreateRevocationList(rand.Reader, l, i.Certificate, i.private)
-	must(t, err)
+	must.Succeed(t, err)
 	return pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})
 }
 
 // admits returns the error of a listener for a client.
 func admits(t *testing.T, f *Files, client []tls.Certificate) error {
 	ln, err := tls.Listen("tcp", "127.0.0.1:0", f.ServerConfig())
-	must(t, err)
+	must.Succeed(t, err)
 	defer ln.Close()
 	result := make(chan error, 1)
 	go func() {
@@ -63,7 +64,7 @@ func verifyingListener(t *testing.T, root *identity, change func(*config.ClientT
 	o.VerifyPeer, o.FailIfNoPeerCert = true, true
 	change(&o)
 	f, err := Open(o, slog.New(slog.DiscardHandler))
-	must(t, err)
+	must.Succeed(t, err)
 	return f
 }
 
@@ -115,7 +116,7 @@ func TestDownloadedRevocationList(t *testing.T) {
 		var o config.ServiceTLS
 		fetch(&o.ClientTLS)
 		service, err := OpenService("g", o, slog.New(slog.DiscardHandler))
-		must(t, err)
+		must.Succeed(t, err)
 		state := tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{peer.Certificate, root.Certificate}}}
 		if err := service.Config().VerifyConnection(state); !errors.Is(err, errRevoked) {
 			t.Errorf("a service: got %v, want it revoked", err)
@@ -150,7 +151,7 @@ func TestTrustStore(t *testing.T) {
 			t.Errorf("%s: got %v, want admitted = %v", name, err, c.want)
 		}
 	}
-	must(t, os.Remove(file))
+	must.Succeed(t, os.Remove(file))
 	f.trusted.lastChecked = time.Time{}
 	if admits(t, f, selfSigned.with()) == nil {
 		t.Error("a certificate that was removed is admitted")
@@ -165,9 +166,9 @@ func TestNamesAsInRabbitMQ(t *testing.T) {
 		Type  asn1.ObjectIdentifier
 		Value string `asn1:"explicit,tag:0,utf8"`
 	}{asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 311, 20, 2, 3}, "zoe@corp"}, "tag:0")
-	must(t, err)
+	must.Succeed(t, err)
 	names, err := asn1.Marshal([]asn1.RawValue{{FullBytes: principal}})
-	must(t, err)
+	must.Succeed(t, err)
 	cert := issue(t, &x509.Certificate{
 		Subject:         pkix.Name{ExtraNames: []pkix.AttributeTypeAndValue{cn("admin"), cn("Zoë~")}},
 		ExtraExtensions: []pkix.Extension{{Id: asn1.ObjectIdentifier{2, 5, 29, 17}, Value: names}},

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 )
 
 // tlv encodes a value of fewer than 128 bytes.
@@ -38,7 +39,7 @@ func (i *identity) listWith(t *testing.T, entries []x509.RevocationListEntry, ex
 		Number: big.NewInt(1), ThisUpdate: time.Now(), NextUpdate: time.Now().Add(time.Hour),
 		RevokedCertificateEntries: entries, ExtraExtensions: extensions,
 	}, i.Certificate, i.private)
-	must(t, err)
+	must.Succeed(t, err)
 	return der
 }
 
@@ -115,13 +116,13 @@ func TestDeltaListsAreDownloaded(t *testing.T) {
 
 func TestFileWithTheSameSizeAndTimeIsReadAgain(t *testing.T) {
 	dir, fixed := t.TempDir(), time.Unix(1, 0)
-	must(t, os.Chtimes(write(t, dir, "list", []byte("old")), fixed, fixed))
+	must.Succeed(t, os.Chtimes(write(t, dir, "list", []byte("old")), fixed, fixed))
 	whole := func(content []byte) ([]string, error) { return []string{string(content)}, nil }
 	d, err := openDirectory(dir, whole, keepLast, slog.New(slog.DiscardHandler))
-	must(t, err)
+	must.Succeed(t, err)
 	next := write(t, dir, "next", []byte("new"))
-	must(t, os.Chtimes(next, fixed, fixed))
-	must(t, os.Rename(next, dir+"/list"))
+	must.Succeed(t, os.Chtimes(next, fixed, fixed))
+	must.Succeed(t, os.Rename(next, dir+"/list"))
 	d.lastChecked = time.Time{}
 	if got := d.current(); !slices.Equal(got, []string{"new"}) {
 		t.Errorf("got %q", got)

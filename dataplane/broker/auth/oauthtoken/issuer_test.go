@@ -9,11 +9,12 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 )
 
 func TestTokenMustNameAKnownIssuer(t *testing.T) {
 	key := newKey(t)
-	file := pemFile(t, "PUBLIC KEY", must(x509.MarshalPKIXPublicKey(key.Public())))
+	file := pemFile(t, "PUBLIC KEY", must.Value(x509.MarshalPKIXPublicKey(key.Public()))(t))
 	provider := site(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/keys" {
 			offer(w, jose.JSONWebKey{Key: key.Public(), KeyID: "published"})
@@ -46,9 +47,9 @@ func TestTokenMustNameAKnownIssuer(t *testing.T) {
 	} {
 		for _, id := range []string{"published", "file"} {
 			t.Run(fmt.Sprint(tc, id), func(t *testing.T) {
-				v := must(newVerifier(func(c *config.OAuth2) {
+				v := must.Value(newVerifier(func(c *config.OAuth2) {
 					c.Issuer, c.JWKS, c.AdditionalIssuers, c.SigningKeys = tc.issuer, tc.jwks, tc.additional, map[string]string{"file": file}
-				}))
+				}))(t)
 				v.keys.client.Transport = provider
 				verify(t, v, signAs(t, tc.claim, key, jose.ES256, id), tc.fault)
 			})

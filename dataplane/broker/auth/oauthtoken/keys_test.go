@@ -25,14 +25,8 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 )
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 func pemFile(t *testing.T, kind string, der []byte) string {
 	t.Helper()
@@ -60,15 +54,15 @@ func verify(t *testing.T, v *Verifier, token, want string) {
 }
 
 func TestKeysFromFiles(t *testing.T) {
-	key, old := newKey(t), must(rsa.GenerateKey(rand.Reader, 1024))
+	key, old := newKey(t), must.Value(rsa.GenerateKey(rand.Reader, 1024))(t)
 	cert := &x509.Certificate{}
-	v := must(newVerifier(func(c *config.OAuth2) {
+	v := must.Value(newVerifier(func(c *config.OAuth2) {
 		c.SigningKeys = map[string]string{
-			"pkix":  pemFile(t, "PUBLIC KEY", must(x509.MarshalPKIXPublicKey(key.Public()))),
+			"pkix":  pemFile(t, "PUBLIC KEY", must.Value(x509.MarshalPKIXPublicKey(key.Public()))(t)),
 			"pkcs1": pemFile(t, "RSA PUBLIC KEY", x509.MarshalPKCS1PublicKey(&old.PublicKey)),
-			"cert":  pemFile(t, "CERTIFICATE", must(x509.CreateCertificate(rand.Reader, cert, cert, key.Public(), key))),
+			"cert":  pemFile(t, "CERTIFICATE", must.Value(x509.CreateCertificate(rand.Reader, cert, cert, key.Public(), key))(t)),
 		}
-	}))
+	}))(t)
 	verify(t, v, sign(t, key, jose.ES256, "pkix"), "")
 	verify(t, v, sign(t, key, jose.ES256, "cert"), "")
 	verify(t, v, sign(t, old, jose.RS256, "pkcs1"), "")
@@ -102,23 +96,23 @@ func TestUnusableFiles(t *testing.T) {
 // The known ways to make a token without the private key (RFC 8725).
 func TestForgeries(t *testing.T) {
 	key := newKey(t)
-	public := must(x509.MarshalPKIXPublicKey(key.Public()))
+	public := must.Value(x509.MarshalPKIXPublicKey(key.Public()))(t)
 	file := pemFile(t, "PUBLIC KEY", public)
-	v := must(newVerifier(func(c *config.OAuth2) {
+	v := must.Value(newVerifier(func(c *config.OAuth2) {
 		c.SigningKeys, c.DefaultKey, c.Algorithms = map[string]string{"k": file}, "k", []string{"ES256", "HS256"}
-	}))
+	}))(t)
 	encode := func(s string) string { return base64.RawURLEncoding.EncodeToString([]byte(s)) }
 	const claims = `{"aud":"rabbitmq","sub":"admin","exp":99999999999}`
 	genuine := strings.Split(sign(t, key, jose.ES256, "k"), ".")
-	embedding := must(jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: newKey(t)}, &jose.SignerOptions{EmbedJWK: true}))
+	embedding := must.Value(jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: newKey(t)}, &jose.SignerOptions{EmbedJWK: true}))(t)
 	for name, token := range map[string]string{
 		"no algorithm":               encode(`{"alg":"none"}`) + "." + encode(claims) + ".",
 		"no signature":               genuine[0] + "." + genuine[1] + ".",
 		"a signature of zeros":       genuine[0] + "." + genuine[1] + "." + encode(string(make([]byte, 64))),
 		"other claims":               genuine[0] + "." + encode(claims) + "." + genuine[2],
 		"the public key as a secret": sign(t, public, jose.HS256, "k"),
-		"its file as a secret":       sign(t, must(os.ReadFile(file)), jose.HS256, "k"),
-		"a key of its own":           must(must(embedding.Sign([]byte(claims))).CompactSerialize()),
+		"its file as a secret":       sign(t, must.Value(os.ReadFile(file))(t), jose.HS256, "k"),
+		"a key of its own":           must.Value(must.Value(embedding.Sign([]byte(claims)))(t).CompactSerialize())(t),
 	} {
 		t.Run(name, func(t *testing.T) { verify(t, v, token, "the token") })
 	}
@@ -136,8 +130,8 @@ func (s site) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-func asking(s site) *Verifier {
-	v := must(newVerifier(func(c *config.OAuth2) { c.JWKS = "https://issuer/keys" }))
+func asking(t *testing.T, s site) *Verifier {
+	v := must.Value(newVerifier(func(c *config.OAuth2) { c.JWKS = "https://issuer/keys" }))(t)
 	v.keys.client.Transport = s
 	return v
 }
@@ -150,7 +144,7 @@ func TestWithdrawnKeyEndsWithinAnHour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key := newKey(t)
 		offered := []jose.JSONWebKey{{Key: key.Public(), KeyID: "1"}}
-		v := asking(func(w http.ResponseWriter, _ *http.Request) { offer(w, offered...) })
+		v := asking(t, func(w http.ResponseWriter, _ *http.Request) { offer(w, offered...) })
 		verify(t, v, sign(t, key, jose.ES256, "1"), "")
 		offered = nil
 		time.Sleep(time.Hour - time.Second)
@@ -164,7 +158,7 @@ func TestWithdrawnKeyEndsWithinAnHour(t *testing.T) {
 func TestLoginsShareAQuestion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key, asked := newKey(t), 0
-		v := asking(func(w http.ResponseWriter, _ *http.Request) {
+		v := asking(t, func(w http.ResponseWriter, _ *http.Request) {
 			asked++
 			time.Sleep(time.Second)
 			offer(w, jose.JSONWebKey{Key: key.Public(), KeyID: "1"})
@@ -192,7 +186,7 @@ func TestLoginsShareAQuestion(t *testing.T) {
 func TestIssuerHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key, hangs := newKey(t), false
-		v := asking(func(w http.ResponseWriter, r *http.Request) {
+		v := asking(t, func(w http.ResponseWriter, r *http.Request) {
 			if hangs {
 				<-r.Context().Done()
 			}
@@ -240,15 +234,15 @@ func TestAnswersThatAreNotBelieved(t *testing.T) {
 			offer(w, jose.JSONWebKey{Key: key.Public(), KeyID: "1", Use: "enc"})
 		},
 	} {
-		verify(t, asking(answer), token, want)
+		verify(t, asking(t, answer), token, want)
 	}
-	v := asking(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"jwks_uri":"http://issuer/keys"}`) })
+	v := asking(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"jwks_uri":"http://issuer/keys"}`) })
 	v.keys.cfg.JWKS, v.keys.cfg.Issuer = "", "https://issuer"
 	verify(t, v, token, "names no jwks_uri with https")
 }
 
 func TestIssuerWithoutKeysIsUnusable(t *testing.T) {
-	v := asking(func(w http.ResponseWriter, _ *http.Request) { offer(w) })
+	v := asking(t, func(w http.ResponseWriter, _ *http.Request) { offer(w) })
 	if usable, some, err := v.Probe(t.Context()); usable || some || err == nil {
 		t.Errorf("usable %t, some %t, error %v", usable, some, err)
 	}

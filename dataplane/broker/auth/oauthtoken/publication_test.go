@@ -8,19 +8,21 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"warren/metadata/base/must"
 )
 
 func TestKeyIsUsedWhateverItsCertificate(t *testing.T) {
 	key := newKey(t)
-	public := must(jose.JSONWebKey{Key: key.Public(), KeyID: "1"}.MarshalJSON())
+	public := must.Value(jose.JSONWebKey{Key: key.Public(), KeyID: "1"}.MarshalJSON())(t)
 	for _, members := range []string{`"x5c":["MAA="]`, `"x5t":"not a hash"`, `"x5t#S256":"AA"`, `"x5u":"%"`} {
-		v := asking(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"keys":[{%s,%s]}`, members, public[1:]) })
+		v := asking(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"keys":[{%s,%s]}`, members, public[1:]) })
 		verify(t, v, sign(t, key, jose.ES256, "1"), "")
 	}
 }
 
 func TestRefusalSaysWhyAKeyCannotBeRead(t *testing.T) {
-	v := asking(func(w http.ResponseWriter, _ *http.Request) {
+	v := asking(t, func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `{"keys":[{"kid":"1","kty":"EC","crv":"P-1"}]}`)
 	})
 	verify(t, v, sign(t, newKey(t), jose.ES256, "1"), "cannot be read: go-jose/go-jose: unsupported")
@@ -30,7 +32,7 @@ func TestAnswerWithoutKeysWithdrawsNone(t *testing.T) {
 	for _, answer := range []string{`{}`, `null`, `{"keys":null}`, `{"error":"try again"}`} {
 		synctest.Test(t, func(t *testing.T) {
 			key, faulty := newKey(t), false
-			v := asking(func(w http.ResponseWriter, _ *http.Request) {
+			v := asking(t, func(w http.ResponseWriter, _ *http.Request) {
 				if faulty {
 					fmt.Fprint(w, answer)
 					return

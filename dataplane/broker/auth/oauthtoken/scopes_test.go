@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/broker/config"
 	"warren/dataplane/door"
+	"warren/metadata/base/must"
 )
 
 func TestVariablesInTopicScopes(t *testing.T) {
@@ -44,7 +45,7 @@ func TestScopesOfADelayedExchange(t *testing.T) {
 	for scopes, want := range map[string]bool{
 		"write:*/x": true, "write:*/x write:*/y/b": true, "write:*/x/a": true, "write:*/x/b": false, "write:*/x write:*/x/b": false, "read:*/x": false,
 	} {
-		token := must(tokenFromClaims(&config.OAuth2{}, map[string]any{"exp": float64(time.Now().Unix() + 60), "scope": scopes}, time.Now()))
+		token := must.Value(tokenFromClaims(&config.OAuth2{}, map[string]any{"exp": float64(time.Now().Unix() + 60), "scope": scopes}, time.Now()))(t)
 		q := door.PermissionQuery{Kind: door.KindTopic, VHost: "v", Permission: "write", Name: "x", RoutingKey: "a", Delayed: true}
 		if got := token.Allows(q); got != want {
 			t.Errorf("%s allows the key a: %t", scopes, got)

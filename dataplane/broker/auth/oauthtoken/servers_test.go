@@ -11,12 +11,13 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/must"
 )
 
 func TestSeveralResourceServers(t *testing.T) {
 	shared, own := newKey(t), newKey(t)
 	file := func(key *ecdsa.PrivateKey) string {
-		return pemFile(t, "PUBLIC KEY", must(x509.MarshalPKIXPublicKey(key.Public())))
+		return pemFile(t, "PUBLIC KEY", must.Value(x509.MarshalPKIXPublicKey(key.Public()))(t))
 	}
 	c, _, err := config.Parse("f", []byte("auth_backends.1 = oauth2\nauth_oauth2.signing_keys.k = "+file(shared)+`
 auth_oauth2.resource_servers.1.id = prod
@@ -32,12 +33,12 @@ auth_oauth2.oauth_providers.theirs.jwks_uri = https://partner.example/keys`))
 		t.Fatalf("the partner's keys are not its provider's alone: %+v", partner)
 	}
 	partner.JWKS, partner.SigningKeys = "", map[string]string{"k": file(own)} // so that nobody is asked
-	v := must(New(c.Auth.OAuth2, slog.New(slog.DiscardHandler)))
+	v := must.Value(New(c.Auth.OAuth2, slog.New(slog.DiscardHandler)))(t)
 	token := func(key *ecdsa.PrivateKey, audience ...string) string {
-		signer := must(jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: jose.JSONWebKey{Key: key, KeyID: "k"}}, nil))
-		return must(jwt.Signed(signer).Claims(map[string]any{
+		signer := must.Value(jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: jose.JSONWebKey{Key: key, KeyID: "k"}}, nil))(t)
+		return must.Value(jwt.Signed(signer).Claims(map[string]any{
 			"aud": audience, "sub": "a", "exp": time.Now().Add(time.Hour).Unix(), "scope": "prod.tag:monitoring d/tag:management",
-		}).Serialize())
+		}).Serialize())(t)
 	}
 	for audience, tag := range map[string]string{"prod": "monitoring", "dev": "management"} {
 		if got, err := v.Verify(t.Context(), token(shared, audience)); err != nil || len(got.Tags) != 1 || got.Tags[0] != tag {

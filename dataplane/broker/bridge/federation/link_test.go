@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/brokertest"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -47,7 +48,7 @@ func (s *site) plan(name, upstream, set string) (links []Link, faults []error) {
 	s.Meta.Must(&state.SetParameter{Vhost: "/", Component: parameter.ComponentUpstream, Name: "u", Value: upstream})
 	s.Meta.Must(&state.SetParameter{Vhost: "/", Component: parameter.ComponentUpstreamSet, Name: "s", Value: set})
 	d, err := policy.Parse(`{"federation-upstream-set":"s"}`, false)
-	bt.Check(s.t, err)
+	must.Succeed(s.t, err)
 	s.Meta.Must(&state.SetPolicy{Policy: state.Policy{Vhost: "/", Name: "p", Pattern: "^" + name + "$", ApplyTo: policy.ApplyToAll, Definition: d}})
 	s.Meta.View(func(st *state.State) {
 		links, faults = Plan(st, state.NodeIncarnation{Node: brokertest.Self, Incarnation: 1})
@@ -86,11 +87,11 @@ func (s *site) is(state, reason string) {
 // consume attaches a consumer that acknowledges nothing by itself.
 func (s *site) consume(queue string, prefetch int) (deliveries <-chan amqp.Delivery, leave func()) {
 	ch, c := s.Channel()
-	bt.Check(s.t, ch.Qos(prefetch, 0, false))
+	must.Succeed(s.t, ch.Qos(prefetch, 0, false))
 	deliveries, err := ch.Consume(queue, "", false, false, false, false, nil)
-	bt.Check(s.t, err)
+	must.Succeed(s.t, err)
 	bt.Settle()
-	return deliveries, func() { bt.Check(s.t, c.Close()); bt.Settle() }
+	return deliveries, func() { must.Succeed(s.t, c.Close()); bt.Settle() }
 }
 
 func TestNextAddressAfterAFailure(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/metadata/base/must"
 )
 
 func TestMessagesFollowConsumers(t *testing.T) {
@@ -43,7 +44,7 @@ func TestSlowConsumer(t *testing.T) {
 		up.Publish("", "q", "ef")
 		for range 4 {
 			up.Holds("q", "ef")
-			bt.Check(t, (<-deliveries).Ack(false))
+			must.Succeed(t, (<-deliveries).Ack(false))
 			bt.Settle()
 		}
 		here.Holds("q", "ef")
@@ -108,7 +109,7 @@ func TestFullQueueDoesNotUseUpTheDeliveryLimit(t *testing.T) {
 		here.Publish("", "full", "a")
 		up.Publish("", "full", "bcdefgh")
 		for range 4 {
-			bt.Check(t, (<-deliveries).Ack(false))
+			must.Succeed(t, (<-deliveries).Ack(false))
 			bt.Pass(2 * retryDelay)
 		}
 		here.Holds("full", "ef")

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"warren/dataplane/broker/bridge"
-	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 )
 
@@ -24,7 +24,7 @@ func opened(t *testing.T, value string) *shovel {
 	s := &shovel{Config: Config{Cluster: "warren@here"}, Definition: Definition{settings, Dynamic}, key: bridge.Key{VHost: "/", Name: "s"}}
 	s.from, s.to = &bridge.Connection{URI: settings.Source.URIs[0]}, &bridge.Connection{URI: settings.Destination.URIs[1]}
 	s.properties, err = property.FromMap(bridge.Table(s.Properties))
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	return s
 }
 
@@ -32,9 +32,9 @@ const ends = `"src-uri":"amqp://u:secret@old","dest-uri":["amqp://one","amqp://u
 
 func delivery(t *testing.T, named door.Table) *amqpclient.Delivery {
 	p, err := property.FromMap(named)
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	encoded, err := property.Append(nil, p)
-	bt.Check(t, err)
+	must.Succeed(t, err)
 	return &amqpclient.Delivery{Content: amqpclient.Content{Exchange: "orders", RoutingKey: "eu.new", Properties: encoded}}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/message/field"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -19,7 +20,7 @@ func TestBufferTakesItsArgumentsAndExpiresAfter30Days(t *testing.T) {
 			t.Fatal("the shovel has no buffer")
 		}
 		args, err := field.DecodeTable(q.Arguments)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		expires, _ := field.Integer(args["x-expires"])
 		if length, _ := field.Integer(args["x-max-length"]); !q.Durable || expires != 30*24*3600*1000 || length != 5 {
 			t.Errorf("durable: %t, arguments %v", q.Durable, args)
@@ -34,7 +35,7 @@ func (s *site) queueArguments(name string) field.Table {
 		s.t.Fatalf("there is no queue %q", name)
 	}
 	args, err := field.DecodeTable(s.old.Meta.Queue(s.old.ID(name)).Arguments)
-	bt.Check(s.t, err)
+	must.Succeed(s.t, err)
 	return args
 }
 

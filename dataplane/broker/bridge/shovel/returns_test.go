@@ -8,6 +8,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -58,12 +59,12 @@ func TestQueueLengthIncludesWhatALostConnectionHolds(t *testing.T) {
 				ch, lost := s.old.Channel()
 				for range 2 {
 					_, _, err := ch.Get("q", false)
-					bt.Check(t, err)
+					must.Succeed(t, err)
 				}
 				tc.interrupt(s)
 				bt.Pass(tc.held)
 				s.is(bridge.Blocked, "may hold messages for a lost connection")
-				bt.Check(t, lost.Close())
+				must.Succeed(t, lost.Close())
 				bt.Pass(5 * time.Second)
 				s.is(bridge.Terminated, "done")
 				s.hold("", "cdeab")

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/brokertest"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -160,7 +161,7 @@ func TestTakeOver(t *testing.T) {
 		s.old.Publish("", "q", "abcde")
 		ch, before := s.old.Channel()
 		_, _, err := ch.Get("q", false)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		s.here.Declare("q", nil)
 		s.here.Queues.Hold(s.here.ID("q"))
 		s.record = state.Parameter{Version: 1, Term: 2, PreviousRunnerMayRun: true}
@@ -168,7 +169,7 @@ func TestTakeOver(t *testing.T) {
 		s.is(bridge.Starting, "")
 		bt.Pass(time.Minute)
 		s.is(bridge.Running, "")
-		bt.Check(t, before.Close())
+		must.Succeed(t, before.Close())
 		bt.Settle()
 		s.here.Queues.Release(s.here.ID("q"))
 		bt.Settle()
@@ -226,7 +227,7 @@ func TestBufferOutlastsTheShovelsNode(t *testing.T) {
 func TestStaticShovel(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		settings, err := parameter.ParseShovel("{" + uris + `,"src-queue":"","src-predeclared":true,"dest-exchange":"in"}`)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		settings.Source.Declarations = []parameter.Declaration{
 			{Method: "queue.declare", Exclusive: true}, {Method: "queue.bind", Source: "amq.direct", Key: "k"},
 		}

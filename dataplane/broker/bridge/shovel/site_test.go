@@ -5,6 +5,7 @@ import (
 	"time"
 
 	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/metadata/base/must"
 )
 
 const (
@@ -45,10 +46,10 @@ func TestShovelLeavesTheQueueOfANamesakeAlone(t *testing.T) {
 	withTaggedSite(t, func(t *testing.T, s *site) {
 		ch, namesake := s.old.Channel()
 		_, err := ch.Consume(plainBuffer, "", false, false, false, false, nil)
-		bt.Check(t, err)
+		must.Succeed(t, err)
 		s.start(fromRemoteTopic)
 		bt.Pass(retryDelay)
-		bt.Check(t, namesake.Close())
+		must.Succeed(t, namesake.Close())
 		s.old.Disconnect() // the shovel is back before the other cluster
 		bt.Pass(2 * retryDelay)
 		s.old.Publish("amq.topic", "k", "x")

@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
+	"warren/metadata/base/must"
 )
 
 const (
@@ -210,7 +211,7 @@ func TestMessagesThatDifferOnlyInTheirHeadersArriveOnce(t *testing.T) {
 		})
 		s.old.Do(func(ch *rabbit.Channel) error {
 			for _, kind := range "aababab" {
-				bt.Check(t, ch.Publish("", "source", false, false, rabbit.Publishing{Body: []byte("m"), Headers: rabbit.Table{"kind": string(kind)}}))
+				must.Succeed(t, ch.Publish("", "source", false, false, rabbit.Publishing{Body: []byte("m"), Headers: rabbit.Table{"kind": string(kind)}}))
 			}
 			return nil
 		})
@@ -231,7 +232,7 @@ func TestMessageThatWasTakenForAReturnedOneDoesNotStay(t *testing.T) {
 		})
 		s.old.Do(func(ch *rabbit.Channel) error {
 			for _, kind := range "bcadaeaf" {
-				bt.Check(t, ch.Publish("", "source", false, false, rabbit.Publishing{Body: []byte("m"), Headers: rabbit.Table{"x-kind": string(kind)}}))
+				must.Succeed(t, ch.Publish("", "source", false, false, rabbit.Publishing{Body: []byte("m"), Headers: rabbit.Table{"x-kind": string(kind)}}))
 			}
 			return nil
 		})

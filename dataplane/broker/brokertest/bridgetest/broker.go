@@ -15,16 +15,15 @@ import (
 
 	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/broker/brokertest/nodetest"
 	"warren/dataplane/broker/clients/session"
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/broker/queues/queueproxy"
-	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
-	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -57,28 +56,14 @@ func NewForeign(t *testing.T, name string) *Broker { return start(t, name) }
 
 func start(t *testing.T, name string, capabilities ...string) *Broker {
 	b := &Broker{t: t, name: name, Meta: brokertest.NewMetadata(t)}
-	log, self := slog.New(slog.DiscardHandler), protocol.NodeID{Name: brokertest.Self, Incarnation: 1}
+	log := slog.New(slog.DiscardHandler)
 	ctx, cancel := context.WithCancel(context.Background())
 	var tasks sync.WaitGroup
-	var proxies *queueproxy.Table
-	b.Queues = brokertest.NewQueues(b.Meta, func(from protocol.NodeID, id backingqueue.ID, m protocol.Message) { proxies.Receive(from, id, m) })
-	proxies = queueproxy.New(ctx, queueproxy.Config{Self: self, Node: b.Queues, Go: tasks.Go})
-	routes := routing.New(log)
-	b.Meta.View(routes.Reload)
-	b.Meta.Follow(func(_ uint64, changes []state.Change) {
-		for _, c := range changes {
-			routes.Apply(c)
-			switch c.Kind {
-			case state.QueueCreated, state.QueueChanged:
-				proxies.QueueChanged(c.Queue)
-			case state.QueueDeleted:
-				proxies.QueueDeleted(backingqueue.ID(c.OldQueue.ID))
-			}
-		}
-	})
+	n := nodetest.New(ctx, b.Meta, tasks.Go)
+	b.Queues = n.Queues
 	sessions := session.New(session.Config{
-		Log: log, Self: self, Node: node{b.Meta}, Routes: routes, Queues: proxies, Traffic: traffic.NewRegistry(),
-		Declare: declare.Node{Name: self.Name},
+		Log: log, Self: n.Self, Node: node{b.Meta}, Routes: n.Routes, Queues: n.Proxies, Traffic: traffic.NewRegistry(),
+		Declare: declare.Node{Name: n.Self.Name},
 	})
 	b.Server = amqp.NewServer(amqp.Config{
 		Logger: slog.New(slog.NewTextHandler(&b.log, nil)), TakeOver: amqp10Config(name).TakeOver,
@@ -87,7 +72,7 @@ func start(t *testing.T, name string, capabilities ...string) *Broker {
 		MaxMessageSize: MaxMessageSize, Site: func() string { return *cmp.Or(b.Site.Load(), &name) },
 	}, backend{sessions, capabilities == nil})
 	t.Cleanup(func() {
-		Check(t, b.Shutdown(ctx, "the test is over"))
+		must.Succeed(t, b.Shutdown(ctx, "the test is over"))
 		cancel()
 		tasks.Wait()
 	})

@@ -8,16 +8,17 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
+	"warren/metadata/base/must"
 )
 
 // Outbound opens a connection of the node's own client with one channel. It is closed with the test.
 func (b *Broker) Outbound() *amqpclient.Channel {
 	b.t.Helper()
 	c, err := amqpclient.Connect(b.pipe(), amqpclient.Login{VHost: "/", Mechanisms: []string{"EXTERNAL"}, Local: true, Properties: door.Table{door.ResendsProperty: true}})
-	Check(b.t, err)
+	must.Succeed(b.t, err)
 	b.t.Cleanup(func() { c.Close(time.Second) })
 	ch, err := c.Channel()
-	Check(b.t, err)
+	must.Succeed(b.t, err)
 	return ch
 }
 
@@ -26,7 +27,7 @@ func (b *Broker) Send(all ...amqpclient.Content) {
 	b.t.Helper()
 	ch := b.Outbound()
 	for _, m := range all {
-		Check(b.t, ch.Publish(m, false))
+		must.Succeed(b.t, ch.Publish(m, false))
 	}
 	ch.Connection().Close(time.Second)
 	Settle()
@@ -37,11 +38,11 @@ func (b *Broker) Take(queue string) amqpclient.Content {
 	b.t.Helper()
 	ch := b.Outbound()
 	d, ok, err := ch.Get(queue)
-	Check(b.t, err)
+	must.Succeed(b.t, err)
 	if !ok {
 		b.t.Fatalf("queue %s of %s is empty", queue, b.name)
 	}
-	Check(b.t, ch.Ack(d.Tag, false))
+	must.Succeed(b.t, ch.Ack(d.Tag, false))
 	ch.Connection().Close(time.Second)
 	return d.Content
 }

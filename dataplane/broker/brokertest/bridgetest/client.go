@@ -9,16 +9,9 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
-
-// Check ends the test if there is an error.
-func Check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // Says fails the test unless the text of got contains want.
 func Says(t *testing.T, got any, want string) {
@@ -51,9 +44,9 @@ func Limited(n int) amqp.Table {
 func (b *Broker) Channel() (*amqp.Channel, *amqp.Connection) {
 	b.t.Helper()
 	c, err := amqp.Open(b.pipe(), amqp.Config{Vhost: "/", SASL: []amqp.Authentication{&amqp.ExternalAuth{}}})
-	Check(b.t, err)
+	must.Succeed(b.t, err)
 	ch, err := c.Channel()
-	Check(b.t, err)
+	must.Succeed(b.t, err)
 	return ch, c
 }
 
@@ -61,8 +54,8 @@ func (b *Broker) Channel() (*amqp.Channel, *amqp.Connection) {
 func (b *Broker) Do(f func(*amqp.Channel) error) {
 	b.t.Helper()
 	ch, c := b.Channel()
-	Check(b.t, f(ch))
-	Check(b.t, c.Close())
+	must.Succeed(b.t, f(ch))
+	must.Succeed(b.t, c.Close())
 }
 
 // Declare makes a durable queue.
@@ -78,7 +71,7 @@ func (b *Broker) Declare(queue string, args amqp.Table) {
 func (b *Broker) Bind(queue, exchange, key string) {
 	b.t.Helper()
 	b.Do(func(ch *amqp.Channel) error {
-		Check(b.t, ch.ExchangeDeclare(exchange, "topic", true, false, false, false, nil))
+		must.Succeed(b.t, ch.ExchangeDeclare(exchange, "topic", true, false, false, false, nil))
 		return ch.QueueBind(queue, key, exchange, false, nil)
 	})
 }
@@ -93,7 +86,7 @@ func (b *Broker) Publish(exchange, key, bodies string) {
 	b.t.Helper()
 	b.Do(func(ch *amqp.Channel) error {
 		for _, body := range []byte(bodies) {
-			Check(b.t, ch.Publish(exchange, key, false, false, amqp.Publishing{Body: []byte{body}, DeliveryMode: amqp.Persistent}))
+			must.Succeed(b.t, ch.Publish(exchange, key, false, false, amqp.Publishing{Body: []byte{body}, DeliveryMode: amqp.Persistent}))
 		}
 		return nil
 	})

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp10"
 	"warren/dataplane/message/amqp10wire"
+	"warren/metadata/base/must"
 )
 
 func amqp10Config(name string) *amqp10.Config {
@@ -96,7 +97,7 @@ func Speak(t *testing.T, nc net.Conn) *Frames {
 
 func (f *Frames) write(b []byte) {
 	_, err := f.Write(b)
-	Check(f.t, err)
+	must.Succeed(f.t, err)
 }
 
 // Say sends frames on channel 0.
@@ -129,7 +130,7 @@ func Listen[P amqp10wire.Performative](f *Frames) (wanted P, ok bool) {
 			break
 		}
 		p, payload, err := amqp10wire.ParseFrame(b)
-		Check(f.t, err)
+		must.Succeed(f.t, err)
 		wanted, ok = p.(P)
 		f.Payload = payload
 	}

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -26,33 +27,27 @@ func TestHistoryIsReplayedOnce(t *testing.T) {
 			}
 			return all, unreadable
 		}
-		must := func(err error) {
-			t.Helper()
-			if err != nil {
-				t.Fatal(err)
-			}
-		}
 		c := r.client()
-		must(c.ExchangeDeclare(ctx, door.ExchangeDeclare{Name: "h", Type: exchange.History, Durable: true}))
+		must.Succeed(t, c.ExchangeDeclare(ctx, door.ExchangeDeclare{Name: "h", Type: exchange.History, Durable: true}))
 		for _, q := range []string{"a", "b"} {
 			c.declare(q, nil)
 			c.consume(q, q, 0)
 		}
 		_, err := c.Publish(door.Publish{Mandatory: true, Message: message.Message{Exchange: "h", Properties: []byte{0, 0}, Body: []byte("1")}})
-		must(err)
+		must.Succeed(t, err)
 		c.expect("returned 312 NO_ROUTE 1") // the history is no receiver
 		c.publish(0, "", state.HistoryQueue("h"), "smuggled")
 
 		toA := door.Binding{Source: "h", Destination: "a"}
 		refused(t, "bind", c.QueueBind(ctx, toA), door.NotFound, "bind again")
 		unreadable = nil
-		must(c.QueueBind(ctx, toA))
+		must.Succeed(t, c.QueueBind(ctx, toA))
 		c.expect("a: 1")
-		must(c.QueueBind(ctx, toA))
+		must.Succeed(t, c.QueueBind(ctx, toA))
 		c.expect()
 
-		must(c.QueueBind(ctx, door.Binding{Source: "amq.fanout", Destination: "b"}))
-		must(c.ExchangeBind(ctx, door.Binding{Source: "h", Destination: "amq.fanout"}))
+		must.Succeed(t, c.QueueBind(ctx, door.Binding{Source: "amq.fanout", Destination: "b"}))
+		must.Succeed(t, c.ExchangeBind(ctx, door.Binding{Source: "h", Destination: "amq.fanout"}))
 		c.expect("b: 1")
 		c.publish(0, "h", "", "2")
 		c.Flush()

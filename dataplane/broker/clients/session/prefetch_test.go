@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/door/outgoing"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
+	"warren/metadata/base/must"
 )
 
 // A consumer asks its queue for no more than its channel may have.
@@ -142,7 +143,7 @@ func TestRepeatedQosDoesNotVisitTheConsumers(t *testing.T) {
 		for i := range 100 {
 			c.consume("q", fmt.Sprint(i), 1)
 		}
-		if n := testing.AllocsPerRun(100, func() { c.must(c.Qos(t.Context(), 0)) }); n > 1 {
+		if n := testing.AllocsPerRun(100, func() { must.Succeed(c.t, c.Qos(t.Context(), 0)) }); n > 1 {
 			t.Errorf("a basic.qos that changes nothing allocates %v times", n)
 		}
 	})
@@ -153,7 +154,7 @@ func TestGlobalPrefetchKeepsTheOrderOfABatch(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
 		q, _ := r.service.cfg.Routes.Queue("/", "q")
 		from, ch := r.service.proxy(q), c.sess.openChannels()[0]
-		c.must(c.Qos(t.Context(), 2))
+		must.Succeed(c.t, c.Qos(t.Context(), 2))
 		var seen []uint64
 		ch.sink = deliverTo{see: func(ds []door.Delivery) {
 			if ds[0].Token.Pos == 2 && ch.mu.TryLock() { // what Settle does on the channel's goroutine, if it gets the lock
@@ -167,7 +168,7 @@ func TestGlobalPrefetchKeepsTheOrderOfABatch(t *testing.T) {
 		}}
 		ch.Deliver(from, []origin.Delivery{{Tag: "t", ID: 1}})
 		ch.Deliver(from, []origin.Delivery{{Tag: "t", ID: 2}, {Tag: "t", ID: 3}})
-		c.must(c.Qos(t.Context(), 0))
+		must.Succeed(c.t, c.Qos(t.Context(), 0))
 		if !slices.Equal(seen, []uint64{1, 2, 3}) {
 			t.Errorf("the client got the deliveries in the order %v", seen)
 		}
@@ -179,8 +180,8 @@ func TestGlobalPrefetchKeepsTheOrderOfABatch(t *testing.T) {
 func TestLateGlobalPrefetchHoldsNoRemovedMessage(t *testing.T) {
 	withQueue(t, func(t *testing.T, _ *rig, c *client) {
 		c.declare("notices", nil)
-		c.must(c.Consume(t.Context(), door.Consume{Queue: "notices", Tag: "n", NoAck: true}))
-		c.must(c.Qos(t.Context(), 1))
+		must.Succeed(c.t, c.Consume(t.Context(), door.Consume{Queue: "notices", Tag: "n", NoAck: true}))
+		must.Succeed(c.t, c.Qos(t.Context(), 1))
 		c.consume("q", "jobs", 0)
 		c.publish(0, "", "q", "job")
 		c.Flush()

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -96,15 +97,15 @@ func TestMandatoryMeetsDeletion(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		r := newRig(t)
 		c := r.client()
-		c.must(c.ExchangeDeclare(t.Context(), door.ExchangeDeclare{Name: "x", Type: "fanout"}))
+		must.Succeed(c.t, c.ExchangeDeclare(t.Context(), door.ExchangeDeclare{Name: "x", Type: "fanout"}))
 		publish := func(seq uint64, mandatory bool, want string) {
 			t.Helper()
 			c.declare("doomed", nil)
-			c.must(c.QueueBind(t.Context(), door.Binding{Source: "x", Destination: "doomed"}))
+			must.Succeed(c.t, c.QueueBind(t.Context(), door.Binding{Source: "x", Destination: "doomed"}))
 			q, _ := r.service.cfg.Routes.Queue("/", "doomed")
 			r.queues.Hold(q.ID)
 			_, err := c.Publish(door.Publish{Seq: seq, Mandatory: mandatory, Message: message.Message{Exchange: "x", Properties: []byte{0, 0}}})
-			c.must(err)
+			must.Succeed(c.t, err)
 			c.Flush()
 			c.expect()
 			r.meta.Must(&state.DeleteQueue{Vhost: "/", Name: "doomed"})
@@ -113,7 +114,7 @@ func TestMandatoryMeetsDeletion(t *testing.T) {
 		publish(1, false, "1 true")
 		publish(2, true, "2 false")
 		c.declare("stays", nil)
-		c.must(c.QueueBind(t.Context(), door.Binding{Source: "x", Destination: "stays"}))
+		must.Succeed(c.t, c.QueueBind(t.Context(), door.Binding{Source: "x", Destination: "stays"}))
 		publish(3, true, "3 true")
 	})
 }

@@ -13,13 +13,11 @@ import (
 
 	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/broker/brokertest/nodetest"
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/broker/queues/queueproxy"
-	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
-	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 
@@ -38,32 +36,23 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	r := &rig{t: t, meta: brokertest.NewMetadata(t, "rabbit@b")}
-	var proxies *queueproxy.Table
-	r.queues = brokertest.NewQueues(r.meta, func(from protocol.NodeID, id backingqueue.ID, m protocol.Message) {
-		proxies.Receive(from, id, m)
-	})
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
 	var tasks sync.WaitGroup
 	t.Cleanup(tasks.Wait)
 	log := slog.New(slog.DiscardHandler)
-	self := protocol.NodeID{Name: brokertest.Self, Incarnation: 1}
-	proxies = queueproxy.New(ctx, queueproxy.Config{Self: self, Node: r.queues, Go: func(f func()) { tasks.Go(f) }})
-	routes := routing.New(log)
-	r.meta.View(routes.Reload)
-	cfg := Config{Log: log, Self: self, Node: node{r}, Routes: routes, Queues: proxies, Declare: declare.Node{Name: self.Name}, ConsumerWindow: 2, Traffic: traffic.NewRegistry()}
+	n := nodetest.New(ctx, r.meta, tasks.Go)
+	r.queues = n.Queues
+	cfg := Config{
+		Log: log, Self: n.Self, Node: node{r}, Routes: n.Routes, Queues: n.Proxies, Declare: declare.Node{Name: n.Self.Name},
+		ConsumerWindow: 2, Traffic: traffic.NewRegistry(),
+	}
 	r.service = New(cfg)
 	cfg.Self = protocol.NodeID{Name: "rabbit@b", Incarnation: 1}
 	r.other = New(cfg)
 	r.meta.Follow(func(_ uint64, changes []state.Change) {
 		for _, c := range changes {
-			routes.Apply(c)
-			switch c.Kind {
-			case state.QueueCreated, state.QueueChanged:
-				proxies.QueueChanged(c.Queue)
-			case state.QueueDeleted:
-				proxies.QueueDeleted(backingqueue.ID(c.OldQueue.ID))
-			case state.UsersChanged:
+			if c.Kind == state.UsersChanged {
 				r.service.UsersChanged()
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -27,19 +28,12 @@ func withQueue(t *testing.T, test func(t *testing.T, r *rig, c *client)) {
 	})
 }
 
-func (c *client) must(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-}
-
 // A mover's messages go to the queue that it declared last, whatever their exchange is. A client that claims to be one gains nothing.
 func TestOnlyMoversBypassRouting(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
 		claim := func(u door.User) *client {
 			s, err := r.service.Open(door.ConnectionInfo{User: u, VHost: "/", ClientProperties: door.Table{door.ViaProperty: door.ViaMover}})
-			c.must(err)
+			must.Succeed(c.t, err)
 			k := r.open(s)
 			k.declare("earlier", nil)
 			k.declare("q", nil)
@@ -56,7 +50,7 @@ func TestOnlyMoversBypassRouting(t *testing.T) {
 		c.expect("t: x")
 
 		_, err := c.QueueDelete(t.Context(), door.QueueDelete{Name: "q"})
-		c.must(err)
+		must.Succeed(c.t, err)
 		_, err = mover.Publish(p)
 		refused(t, "after the queue was deleted", err, door.NotFound, "no queue 'q'") // a confirm would lose the message
 	})
@@ -92,7 +86,7 @@ func TestStaleMetadataDecideNothing(t *testing.T) {
 			return err
 		}}
 		_, err := c.QueueDeclare(ctx, transient)
-		c.must(err)
+		must.Succeed(c.t, err)
 
 		r.service.cfg.Node = behind{node{r}, func() error {
 			r.meta.Declare("late", brokertest.Self)
@@ -121,9 +115,9 @@ func TestInvalidExchangesAreNotCreated(t *testing.T) {
 func TestUnbindFromNothing(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
 		b := door.Binding{Source: "gone", Destination: "q"}
-		c.must(c.QueueUnbind(t.Context(), b))
+		must.Succeed(c.t, c.QueueUnbind(t.Context(), b))
 		r.meta.Fail(func(state.Command) error { return &state.Error{Code: state.CodeNotFound} })
-		c.must(c.QueueUnbind(t.Context(), b))
+		must.Succeed(c.t, c.QueueUnbind(t.Context(), b))
 		r.meta.Fail(func(state.Command) error { return &state.Error{Code: state.CodeNoNode} })
 		if c.QueueUnbind(t.Context(), b) == nil {
 			t.Error("another refusal was taken for success")
@@ -137,7 +131,7 @@ func TestListOfConsumers(t *testing.T) {
 		for _, tag := range strings.Split("dbeac", "") {
 			c.consume("q", tag, 0)
 		}
-		c.must(c.Cancel(t.Context(), "c"))
+		must.Succeed(c.t, c.Cancel(t.Context(), "c"))
 		stream := door.Consume{Queue: "q", Tag: "s", Arguments: door.Table{"x-stream-offset": "first"}}
 		refused(t, "an offset", c.Consume(t.Context(), stream), door.PreconditionFailed, "x-stream-offset")
 		tags := ""
@@ -170,7 +164,7 @@ func TestReplayWaitsForTheQueue(t *testing.T) {
 			history[i] = message.Message{Properties: []byte{0, 0}, Body: body}
 		}
 		r.service.cfg.Peek = func(context.Context, *state.Queue, int) ([]message.Message, error) { return history, nil }
-		c.must(c.ExchangeDeclare(t.Context(), door.ExchangeDeclare{Name: "h", Type: exchange.History}))
+		must.Succeed(c.t, c.ExchangeDeclare(t.Context(), door.ExchangeDeclare{Name: "h", Type: exchange.History}))
 		q, _ := r.service.cfg.Routes.Queue("/", "q")
 		r.queues.Hold(q.ID)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -198,17 +192,17 @@ func TestWhatIsNotReturned(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
 		mandatory := func(exchange, key string) {
 			_, err := c.Publish(door.Publish{Mandatory: true, Message: message.Message{Exchange: exchange, RoutingKey: key, Properties: []byte{0, 0}}})
-			c.must(err)
+			must.Succeed(c.t, err)
 		}
-		c.must(c.ExchangeDeclare(t.Context(), door.ExchangeDeclare{Name: "h", Type: exchange.History}))
-		c.must(c.QueueBind(t.Context(), door.Binding{Source: "amq.fanout", Destination: "q"}))
+		must.Succeed(c.t, c.ExchangeDeclare(t.Context(), door.ExchangeDeclare{Name: "h", Type: exchange.History}))
+		must.Succeed(c.t, c.QueueBind(t.Context(), door.Binding{Source: "amq.fanout", Destination: "q"}))
 		c.publish(0, "h", "", "only remembered")
 		mandatory("", "q")
 		mandatory("amq.fanout", "")
 		c.declare("requests", nil)
 		for _, at := range []*Service{r.service, r.other} {
 			k := r.open(r.connectTo(at, "guest"))
-			k.must(k.Consume(t.Context(), door.Consume{Queue: replyTo, Tag: "t", NoAck: true}))
+			must.Succeed(k.t, k.Consume(t.Context(), door.Consume{Queue: replyTo, Tag: "t", NoAck: true}))
 			mandatory("", request(t, k, c))
 			k.expect("t: ")
 		}
@@ -221,14 +215,14 @@ func TestReplyConsumerIsOnItsOwn(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
 		c.declare("requests", nil)
 		c.consume("q", "other", 0)
-		c.must(c.Consume(t.Context(), door.Consume{Queue: replyTo, Tag: "t", NoAck: true}))
+		must.Succeed(c.t, c.Consume(t.Context(), door.Consume{Queue: replyTo, Tag: "t", NoAck: true}))
 		name := request(t, c, c)
 		for _, body := range []string{"1", "2", "3"} {
 			c.publish(0, "", name, body)
 			c.Drained("other", 1, 0)
 		}
 		c.expect("t: 1", "t: 2")
-		c.must(c.Cancel(t.Context(), "t"))
+		must.Succeed(c.t, c.Cancel(t.Context(), "t"))
 		if n := len(r.service.replies.byName); n > 0 {
 			t.Errorf("%d names are left", n)
 		}
@@ -238,7 +232,7 @@ func TestReplyConsumerIsOnItsOwn(t *testing.T) {
 // Cancelling one consumer returns only its own deliveries, and a real redelivery is counted.
 func TestCancelUnderGlobalPrefetch(t *testing.T) {
 	withQueue(t, func(t *testing.T, _ *rig, c *client) {
-		c.must(c.Qos(t.Context(), 1))
+		must.Succeed(c.t, c.Qos(t.Context(), 1))
 		for _, q := range []string{"a", "b", "c"} {
 			c.declare(q, nil)
 			c.consume(q, q, 0)
@@ -246,7 +240,7 @@ func TestCancelUnderGlobalPrefetch(t *testing.T) {
 			c.Flush()
 			synctest.Wait()
 		}
-		c.must(c.Cancel(t.Context(), "b"))
+		must.Succeed(c.t, c.Cancel(t.Context(), "b"))
 		c.expect("a: a")
 		c.settle(door.Acked, "a")
 		c.expect("c: c")
@@ -262,7 +256,7 @@ func TestCancelUnderGlobalPrefetch(t *testing.T) {
 func TestConsumersNeedNoLeader(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
 		_, err := c.QueueDeclare(t.Context(), door.QueueDeclare{Name: "auto", AutoDelete: true})
-		c.must(err)
+		must.Succeed(c.t, err)
 		c.consume("auto", "first", 0)
 		r.meta.Fail(func(state.Command) error { return errors.New("no leader") })
 		c.consume("auto", "second", 0)
@@ -274,7 +268,7 @@ func TestConsumersNeedNoLeader(t *testing.T) {
 func TestOrphanOutlastsAnOutage(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
 		_, err := c.QueueDeclare(t.Context(), door.QueueDeclare{Name: "own", Exclusive: true})
-		c.must(err)
+		must.Succeed(c.t, err)
 		r.meta.Fail(func(state.Command) error { return errors.New("no leader") })
 		c.sess.Close(t.Context())
 		time.AfterFunc(2*orphanWatch, func() { r.meta.Fail(nil) })
@@ -291,9 +285,9 @@ func TestOrphanOutlastsAnOutage(t *testing.T) {
 func TestUnreadableRoutingKeys(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
 		cc, err := property.Append(nil, property.List{Present: property.Headers, Headers: door.Table{"CC": "secret"}})
-		c.must(err)
+		must.Succeed(c.t, err)
 		s, err := r.service.Open(door.ConnectionInfo{User: door.User{Rights: &openRights{}}, VHost: "/"})
-		c.must(err)
+		must.Succeed(c.t, err)
 		for _, k := range []*client{c, r.open(s)} {
 			_, err := k.Publish(door.Publish{Message: message.Message{Exchange: "amq.topic", Properties: cc}})
 			refused(t, "publish", err, door.PreconditionFailed, "unacceptable_type_in_header")

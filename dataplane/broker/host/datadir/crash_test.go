@@ -12,6 +12,7 @@ import (
 
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/base/files/vfs/memfs"
+	"warren/metadata/base/must"
 )
 
 // A start that ends before the node is up has dealt with no crash, however orderly it ends.
@@ -22,15 +23,15 @@ func TestCrashIsRememberedUntilTheNodeIsUp(t *testing.T) {
 	} {
 		d := open(t, files)
 		incarnation, err := d.NextIncarnation()
-		must(t, err)
+		must.Succeed(t, err)
 		if d.Crashed() != start.crashed {
 			t.Errorf("start %d: Crashed is %v", i, d.Crashed())
 		}
 		if start.up {
-			must(t, d.SetProposedIncarnation(incarnation))
+			must.Succeed(t, d.SetProposedIncarnation(incarnation))
 		}
 		if start.closes {
-			must(t, d.SetCleanShutdown())
+			must.Succeed(t, d.SetCleanShutdown())
 		}
 		d.Close()
 	}
@@ -43,7 +44,7 @@ func TestPowerFailsAtEachStep(t *testing.T) {
 	for round := range 400 {
 		d := open(t, files)
 		members, err := d.Members()
-		must(t, err)
+		must.Succeed(t, err)
 		if stored > 0 && (len(members) != 1 || members[0].Incarnation < stored) {
 			t.Fatalf("round %d: members %v, after %d was stored", round, members, stored)
 		}
@@ -78,7 +79,7 @@ func TestWipeIsInterrupted(t *testing.T) {
 	for _, stuck := range []string{"raft", "members", "queues"} {
 		files := memfs.New()
 		d := open(t, files)
-		must(t, errors.Join(files.MkdirAll(d.path+"/raft"), files.MkdirAll(d.path+"/queues"), d.SetMembers(nil)))
+		must.Succeed(t, errors.Join(files.MkdirAll(d.path+"/raft"), files.MkdirAll(d.path+"/queues"), d.SetMembers(nil)))
 		files.Fault(func(op memfs.Op) error {
 			if op.Kind == memfs.OpRemove && strings.HasSuffix(op.Path, stuck) {
 				return fs.ErrPermission
@@ -97,12 +98,12 @@ func TestWipeIsInterrupted(t *testing.T) {
 // Files as nodes have written them are read, with fields of later versions too.
 func TestFormatOne(t *testing.T) {
 	files := memfs.New()
-	must(t, files.MkdirAll("/d"))
-	must(t, vfs.WriteFile(files, "/d/node", []byte(`{"format":1,"node":"a","incarnation":9,"up":8,"above":7,"cluster":"c","time_ahead":-6,
+	must.Succeed(t, files.MkdirAll("/d"))
+	must.Succeed(t, vfs.WriteFile(files, "/d/node", []byte(`{"format":1,"node":"a","incarnation":9,"up":8,"above":7,"cluster":"c","time_ahead":-6,
 		"joining":true,"identified":true,"closed":true,"shunned":["b"],"later":1}`)))
-	must(t, vfs.WriteFile(files, "/d/members", []byte(`{"format":1,"members":[{"node":"a","address":"a:1","voter":true,"incarnation":8}]}`)))
+	must.Succeed(t, vfs.WriteFile(files, "/d/members", []byte(`{"format":1,"members":[{"node":"a","address":"a:1","voter":true,"incarnation":8}]}`)))
 	d, err := Open(files, time.Now, "/d", "a")
-	must(t, err)
+	must.Succeed(t, err)
 	want := Identity{
 		Format: 1, Node: "a", Incarnation: 9, Up: 8, Above: 7, Cluster: "c", TimeAhead: -6, Joining: true, Identified: true, Closed: true,
 		Shunned: []string{"b"},
@@ -113,7 +114,7 @@ func TestFormatOne(t *testing.T) {
 	if members, err := d.Members(); !slices.Equal(members, []Member{{"a", "a:1", true, 8}}) {
 		t.Errorf("members %v, %v", members, err)
 	}
-	must(t, vfs.ReplaceFile(files, "/d/members", []byte(`{"format":1,"memb`)))
+	must.Succeed(t, vfs.ReplaceFile(files, "/d/members", []byte(`{"format":1,"memb`)))
 	if members, err := d.Members(); err == nil {
 		t.Errorf("a damaged list is taken for %v", members)
 	}

@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/base/files/vfs/memfs"
 	"warren/metadata/base/clock"
+	"warren/metadata/base/must"
 )
 
 const name = "rabbit@a"
@@ -30,13 +31,6 @@ func open(t *testing.T, files vfs.FS) *Dir {
 	return d
 }
 
-func must(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // What was remembered is there after a crash, and incarnations only grow.
 func TestRemembers(t *testing.T) {
 	files := memfs.New()
@@ -45,14 +39,14 @@ func TestRemembers(t *testing.T) {
 		t.Errorf("a new directory: %+v, found %d", d.Identity(), d.IncarnationAtOpen())
 	}
 	first, err := d.NextIncarnation()
-	must(t, err)
-	must(t, d.SetProposedIncarnation(first), d.SetCluster("c0"))
+	must.Succeed(t, err)
+	must.Succeed(t, d.SetProposedIncarnation(first), d.SetCluster("c0"))
 	if d.Identity().Cluster != "c0" {
 		t.Errorf("belongs to cluster %q", d.Identity().Cluster)
 	}
-	must(t, d.SetJoining("before"), d.SetRecovered("c1", []string{"rabbit@x"}))
+	must.Succeed(t, d.SetJoining("before"), d.SetRecovered("c1", []string{"rabbit@x"}))
 	members := []Member{{Node: name, Address: "a:1", Voter: true, Incarnation: first}, {Node: "rabbit@b", Address: "b:1"}}
-	must(t, d.SetMembers(members))
+	must.Succeed(t, d.SetMembers(members))
 	want := Identity{Format: format, Node: name, Incarnation: first, Up: first, Joining: true, Cluster: "c1", Shunned: []string{"rabbit@x"}}
 	d.Close()
 	files.Crash(rand.New(rand.NewPCG(1, 2)))
@@ -64,10 +58,10 @@ func TestRemembers(t *testing.T) {
 		t.Errorf("members %+v, %v", got, err)
 	}
 	second, err := d.NextIncarnation()
-	must(t, err)
-	must(t, d.SetIncarnationFloor(second+1000))
+	must.Succeed(t, err)
+	must.Succeed(t, d.SetIncarnationFloor(second+1000))
 	third, err := d.NextIncarnation()
-	must(t, err)
+	must.Succeed(t, err)
 	if second <= first || third != second+1001 || d.PreviousIncarnation() != second {
 		t.Errorf("incarnations %d, %d, %d; %d before", first, second, third, d.PreviousIncarnation())
 	}
@@ -78,8 +72,8 @@ func TestWipe(t *testing.T) {
 	files := memfs.New()
 	d := open(t, files)
 	incarnation, err := d.NextIncarnation()
-	must(t, err, d.SetJoining("c1"), d.SetMembers([]Member{{Node: name}}), files.MkdirAll("/data/raft"), files.MkdirAll("/data/queues/7"))
-	must(t, d.Wipe())
+	must.Succeed(t, err, d.SetJoining("c1"), d.SetMembers([]Member{{Node: name}}), files.MkdirAll("/data/raft"), files.MkdirAll("/data/queues/7"))
+	must.Succeed(t, d.Wipe())
 	if got := d.Identity(); got.Incarnation != incarnation || got.Joining || got.Identified || got.Cluster != "" {
 		t.Errorf("wiped: %+v", got)
 	}
@@ -98,7 +92,7 @@ func TestRefusedDirectories(t *testing.T) {
 		"never up":  {`{"format":1,"node":"rabbit@a","incarnation":5}`, ""},
 	} {
 		files := memfs.New()
-		must(t, files.MkdirAll("/data"), vfs.ReplaceFile(files, "/data/node", []byte(tc.content)))
+		must.Succeed(t, files.MkdirAll("/data"), vfs.ReplaceFile(files, "/data/node", []byte(tc.content)))
 		d, err := Open(files, time.Now, "/data", name)
 		if tc.want == "" {
 			if err != nil || d.Identity().Up != 0 || d.IncarnationAtOpen() != 5 {
@@ -109,7 +103,7 @@ func TestRefusedDirectories(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: %v", what, err)
 		}
-		must(t, vfs.ReplaceFile(files, "/data/node", []byte(`{"format":1,"node":"rabbit@a"}`)))
+		must.Succeed(t, vfs.ReplaceFile(files, "/data/node", []byte(`{"format":1,"node":"rabbit@a"}`)))
 		open(t, files) // what was refused is not held
 	}
 	files := memfs.New()
@@ -117,7 +111,7 @@ func TestRefusedDirectories(t *testing.T) {
 	if _, err := Open(files, time.Now, "/data", name); !errors.Is(err, ErrInUse) {
 		t.Errorf("opened twice: %v", err)
 	}
-	must(t, vfs.ReplaceFile(files, "/data/members", []byte("[")))
+	must.Succeed(t, vfs.ReplaceFile(files, "/data/members", []byte("[")))
 	if _, err := d.Members(); err == nil || !strings.Contains(err.Error(), "/data/members") {
 		t.Errorf("damaged members: %v", err)
 	}
@@ -147,17 +141,17 @@ func TestCrashed(t *testing.T) {
 	}{{"new", true, false}, {"after a stop", false, false}, {"after a crash", false, true}} {
 		d := open(t, files)
 		_, err := d.NextIncarnation()
-		must(t, err)
+		must.Succeed(t, err)
 		if d.Crashed() != step.crash {
 			t.Errorf("%s: Crashed is %v", step.name, d.Crashed())
 		}
 		_, err = d.NextIncarnation()
-		must(t, err)
+		must.Succeed(t, err)
 		if d.Crashed() {
 			t.Errorf("%s: the incarnation after that counts as crashed", step.name)
 		}
 		if step.close {
-			must(t, d.SetCleanShutdown())
+			must.Succeed(t, d.SetCleanShutdown())
 		}
 		d.Close()
 	}

@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/codec"
 	"warren/dataplane/message/field"
+	"warren/metadata/base/must"
 )
 
 // broker is the other end of a connection, in virtual time. It answers logins, new consumers, and the opening and closing of channels;
@@ -34,20 +35,13 @@ func inBroker(t *testing.T, l Login, test func(*testing.T, *broker)) {
 		defer far.Close()
 		l.Mechanisms = []string{"PLAIN"}
 		c, err := Connect(near, l)
-		must(t, err)
+		must.Succeed(t, err)
 		defer c.Close(time.Second)
 		b.ch, err = c.Channel()
-		must(t, err)
-		must(t, b.ch.Confirm())
+		must.Succeed(t, err)
+		must.Succeed(t, b.ch.Confirm())
 		test(t, b)
 	})
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func (b *broker) serve() {
@@ -122,7 +116,7 @@ func TestTheClientsFirstMechanismThatIsOfferedIsUsed(t *testing.T) {
 func TestVerdictsComeInTheOrderOfThePublishes(t *testing.T) {
 	inBroker(t, Login{}, func(t *testing.T, b *broker) {
 		for _, body := range []string{"a", "b", "c", "d", "e"} {
-			must(t, b.ch.Publish(Content{RoutingKey: "k", Body: []byte(body)}, true))
+			must.Succeed(t, b.ch.Publish(Content{RoutingKey: "k", Body: []byte(body)}, true))
 		}
 		b.send(&codec.BasicNack{DeliveryTag: 2})
 		b.send(&codec.BasicAck{DeliveryTag: 6, Multiple: true}) // was never published
@@ -131,7 +125,7 @@ func TestVerdictsComeInTheOrderOfThePublishes(t *testing.T) {
 		}
 		b.send(&codec.BasicReturn{RoutingKey: "k"}, "c")
 		b.send(&codec.BasicAck{DeliveryTag: 4, Multiple: true})
-		must(t, b.nc.Close())
+		must.Succeed(t, b.nc.Close())
 		for i, want := range []Verdict{Confirmed, Nacked, Returned, Confirmed, undecided} {
 			if v, err := b.ch.AwaitVerdict(t.Context()); v != want || (err != nil) != (want == undecided) {
 				t.Errorf("publish %d: %d, %v; want %d", i+1, v, err, want)
@@ -148,7 +142,7 @@ func TestPublishesKeepToTheBrokersFrames(t *testing.T) {
 			}
 		}
 		body := strings.Repeat("abc", codec.FrameMinSize)
-		must(t, b.ch.Publish(Content{Body: []byte(body)}, false))
+		must.Succeed(t, b.ch.Publish(Content{Body: []byte(body)}, false))
 		if got := b.frames(codec.FrameBody); len(got) != 4 || strings.Join(got, "") != body {
 			t.Errorf("the body is altered, or in %d frames instead of 4", len(got))
 		}
@@ -158,7 +152,7 @@ func TestPublishesKeepToTheBrokersFrames(t *testing.T) {
 func TestDeliveriesArePutTogether(t *testing.T) {
 	inBroker(t, Login{}, func(t *testing.T, b *broker) {
 		_, err := b.ch.Consume("q", "c", 1, nil)
-		must(t, err)
+		must.Succeed(t, err)
 		b.send(&codec.BasicDeliver{DeliveryTag: 7, Redelivered: true}, "one ", "body")
 		b.send(&codec.BasicCancel{})
 		got, cancelled := b.ch.Deliveries()
@@ -175,7 +169,7 @@ func TestDeliveriesArePutTogether(t *testing.T) {
 func TestARefusalEndsOneChannelAndFreesItsNumber(t *testing.T) {
 	inBroker(t, Login{}, func(t *testing.T, b *broker) {
 		other, err := b.ch.conn.Channel()
-		must(t, err)
+		must.Succeed(t, err)
 		if _, err := b.ch.conn.Channel(); err == nil || !strings.Contains(err.Error(), "channel_max") {
 			t.Errorf("a third of two channels gives %v", err)
 		}
@@ -184,7 +178,7 @@ func TestARefusalEndsOneChannelAndFreesItsNumber(t *testing.T) {
 			t.Errorf("the refused channel gives %v", err)
 		}
 		_, err = b.ch.conn.Channel()
-		must(t, errors.Join(err, other.Err()))
+		must.Succeed(t, errors.Join(err, other.Err()))
 	})
 }
 
@@ -214,7 +208,7 @@ func TestASilentBrokerIsLeftAfterThreeHeartbeats(t *testing.T) {
 func TestAnAcknowledgementLeadsTheClose(t *testing.T) {
 	inBroker(t, Login{}, func(t *testing.T, b *broker) {
 		began := time.Now()
-		must(t, b.ch.Ack(1, false))
+		must.Succeed(t, b.ch.Ack(1, false))
 		b.ch.Close()
 		if time.Since(began) != ackHeadStart {
 			t.Errorf("the channel was closed after %v", time.Since(began))

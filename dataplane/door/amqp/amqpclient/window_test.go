@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/memory"
+	"warren/metadata/base/must"
 )
 
 // smallBudget gives each window the smallest size.
@@ -135,9 +136,9 @@ func TestASpooledBodyTakesNoMemoryAndIsNotSentAltered(t *testing.T) {
 		if body, err := m.ReadBody(); err != nil || !bytes.Equal(body, tooLarge) || b.Used() != 0 {
 			t.Fatalf("the body is altered, or takes %d bytes: %v", b.Used(), err)
 		}
-		must(t, target.ch.Publish(m, false))
+		must.Succeed(t, target.ch.Publish(m, false))
 		_, err := m.Spooled.file.WriteAt([]byte("?"), 0)
-		must(t, err)
+		must.Succeed(t, err)
 		if _, err := m.ReadBody(); !errors.Is(err, ErrSpool) {
 			t.Errorf("the damaged body reads with %v", err)
 		}

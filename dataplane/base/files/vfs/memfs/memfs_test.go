@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/metadata/base/must"
 )
 
 // TestFS: both file systems do the same.
@@ -62,15 +63,9 @@ func testWriteSync(t *testing.T, fsys vfs.FS, dir string) {
 }
 
 func testFS(t *testing.T, fsys vfs.FS, dir string) {
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	must(fsys.MkdirAll(dir))
+	must.Succeed(t, fsys.MkdirAll(dir))
 	f, err := fsys.Create(dir + "/f")
-	must(err)
+	must.Succeed(t, err)
 	if _, err := fsys.Create(dir + "/f"); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("create twice: %v", err)
 	}
@@ -80,22 +75,22 @@ func testFS(t *testing.T, fsys vfs.FS, dir string) {
 	if n, err := f.WriteAt([]byte("hello"), 3); n != 5 || err != nil {
 		t.Errorf("write: %d %v", n, err)
 	}
-	must(f.Sync())
+	must.Succeed(t, f.Sync())
 	b := make([]byte, 9)
 	if n, err := f.ReadAt(b, 1); n != 7 || !errors.Is(err, io.EOF) || string(b[:n]) != "\x00\x00hello" {
 		t.Errorf("read: %d %v %q", n, err, b[:n])
 	}
-	must(f.Truncate(5))
+	must.Succeed(t, f.Truncate(5))
 	if n, err := f.Size(); n != 5 || err != nil {
 		t.Errorf("size: %d %v", n, err)
 	}
-	must(f.Close())
+	must.Succeed(t, f.Close())
 	if _, err := f.WriteAt([]byte("x"), 0); !errors.Is(err, fs.ErrClosed) {
 		t.Errorf("write after close: %v", err)
 	}
-	must(fsys.Rename(dir+"/f", dir+"/h"))
-	must(vfs.WriteFile(fsys, dir+"/i", []byte("content")))
-	must(fsys.SyncDir(dir))
+	must.Succeed(t, fsys.Rename(dir+"/f", dir+"/h"))
+	must.Succeed(t, vfs.WriteFile(fsys, dir+"/i", []byte("content")))
+	must.Succeed(t, fsys.SyncDir(dir))
 	if b, err := vfs.ReadFile(fsys, dir+"/h"); err != nil || string(b) != "\x00\x00\x00he" {
 		t.Errorf("read file: %q %v", b, err)
 	}
@@ -105,21 +100,21 @@ func testFS(t *testing.T, fsys vfs.FS, dir string) {
 	if err := fsys.Remove(dir); err == nil {
 		t.Error("a directory that is not empty was removed")
 	}
-	must(fsys.Remove(dir + "/h"))
+	must.Succeed(t, fsys.Remove(dir+"/h"))
 	l, err := fsys.Lock(dir + "/lock")
-	must(err)
+	must.Succeed(t, err)
 	if _, err := fsys.Lock(dir + "/lock"); !errors.Is(err, vfs.ErrLocked) {
 		t.Errorf("second lock: %v", err)
 	}
-	must(l.Close())
+	must.Succeed(t, l.Close())
 	l, err = fsys.Lock(dir + "/lock")
-	must(err)
-	must(l.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, l.Close())
 	if s, err := fsys.Space(dir); err != nil || s.Free == 0 || s.Total < s.Free {
 		t.Errorf("space: %+v %v", s, err)
 	}
-	must(fsys.RemoveAll(dir))
-	must(fsys.RemoveAll(dir))
+	must.Succeed(t, fsys.RemoveAll(dir))
+	must.Succeed(t, fsys.RemoveAll(dir))
 	if _, err := fsys.ReadDir(dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("names of a removed directory: %v", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/mirror"
 	"warren/dataplane/queue/selection"
 	"warren/dataplane/storage/store"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -39,7 +40,7 @@ func (r *rig) run() {
 func (r *rig) wantLeft(id uint64, sets int, inDoubt uint64) {
 	r.t.Helper()
 	left, err := r.Sets()
-	r.must(err)
+	must.Succeed(r.t, err)
 	if q := r.meta.Queue(id); len(left) != sets || q.LateMessages() != inDoubt || q.GiveBackNode != nil {
 		r.t.Errorf("%d sets are left, %d messages are in doubt, and the giver is %v", len(left), q.LateMessages(), q.GiveBackNode)
 	}
@@ -108,7 +109,7 @@ func TestOnlySetsThatNoQueueNeedsExpire(t *testing.T) {
 		r.run()
 		sizes := func() (messages []int) {
 			sets, err := r.Sets()
-			r.must(err)
+			must.Succeed(r.t, err)
 			for _, set := range sets {
 				messages = append(messages, set.Messages)
 			}
@@ -129,7 +130,7 @@ func TestOnlyOwedSetsOfExistingQueuesGoBack(t *testing.T) {
 		id := r.declare("orders")
 		r.owe(id, 1, 2)
 		sets, err := r.Sets()
-		r.must(err)
+		must.Succeed(r.t, err)
 		owed, older, orphan := sets[0], sets[0], sets[0]
 		older.GiveBack, orphan.Queue = nil, owed.Queue+100
 		if got := []bool{r.IsAutoGivenBack(&owed), r.IsAutoGivenBack(&older), r.IsAutoGivenBack(&orphan)}; !slices.Equal(got, []bool{true, false, false}) {

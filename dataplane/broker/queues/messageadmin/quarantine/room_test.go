@@ -9,6 +9,7 @@ import (
 
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/queue/selection"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -45,10 +46,10 @@ func TestAlarmFreesThePublishedPartOfASet(t *testing.T) {
 				return len(names)
 			}
 			space, err := r.disk.Space("/data")
-			r.must(err)
+			must.Succeed(r.t, err)
 			r.disk.Limit(int64(space.Total-space.Free) + 1<<20)
 			_, err = r.store.Usage() // the store measures its disk
-			r.must(err)
+			must.Succeed(r.t, err)
 			before, during, calls := files(), 0, 0
 			r.before = func() {
 				calls++

@@ -15,15 +15,14 @@ import (
 
 	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/broker/brokertest/nodetest"
 	"warren/dataplane/broker/cluster/proposer"
-	"warren/dataplane/broker/queues/queueproxy"
-	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/message/field"
-	"warren/dataplane/queue/protocol"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/store"
+	"warren/metadata/base/must"
 	"warren/metadata/state"
 )
 
@@ -47,33 +46,19 @@ func newRig(t *testing.T) *rig { return newRigOf(t, 0) }
 // newRigOf is newRig with a size for the store's files; 0 is the default size.
 func newRigOf(t *testing.T, fileSize int64) *rig {
 	r := &rig{t: t, meta: brokertest.NewMetadata(t), disk: memfs.New()}
-	self := protocol.NodeID{Name: brokertest.Self, Incarnation: 1}
-	r.queues = brokertest.NewQueues(r.meta, func(from protocol.NodeID, id backingqueue.ID, m protocol.Message) { r.up.Proxies.Receive(from, id, m) })
 	log := slog.New(slog.DiscardHandler)
 	var err error
 	r.store, err = store.Open(store.Options{
 		Dir: "/data", FS: r.disk, Budget: 1 << 20, JournalFileSize: fileSize, Log: log, OnFatal: func(err error) { t.Error(err) },
 	})
-	r.must(err)
-	t.Cleanup(func() { r.must(r.store.Close()) })
+	must.Succeed(r.t, err)
+	t.Cleanup(func() { must.Succeed(r.t, r.store.Close()) })
 	r.up.Context, r.end = context.WithCancel(context.Background())
 	t.Cleanup(r.end)
 	var tasks sync.WaitGroup
 	t.Cleanup(tasks.Wait)
-	r.up.Routes = routing.New(log)
-	r.up.Proxies = queueproxy.New(r.up.Context, queueproxy.Config{Self: self, Node: r.queues, Go: func(f func()) { tasks.Go(f) }})
-	r.meta.View(r.up.Routes.Reload)
-	r.meta.Follow(func(_ uint64, changes []state.Change) {
-		for _, c := range changes {
-			r.up.Routes.Apply(c)
-			switch c.Kind {
-			case state.QueueCreated, state.QueueChanged:
-				r.up.Proxies.QueueChanged(c.Queue)
-			case state.QueueDeleted:
-				r.up.Proxies.QueueDeleted(backingqueue.ID(c.OldQueue.ID))
-			}
-		}
-	})
+	n := nodetest.New(r.up.Context, r.meta, tasks.Go)
+	r.queues, r.up.Routes, r.up.Proxies = n.Queues, n.Routes, n.Proxies
 	r.Salvager = New(Config{
 		Self: brokertest.Self, Log: log, Store: r.store, Queue: r.queues.Queue, Blocked: r.isBlocked, Propose: r.meta.Propose,
 		Present: func() (Incarnation, bool) { return r.up, !r.away },
@@ -88,13 +73,6 @@ func (r *rig) isBlocked() bool {
 	return r.blocked.Load()
 }
 
-func (r *rig) must(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
-}
-
 // setAside has the store set a copy of a queue aside that holds n messages, and returns the set's name.
 func (r *rig) setAside(id uint64, label store.Label, n int) string {
 	return r.setAsideOf(id, label, n, 0)
@@ -105,18 +83,18 @@ func (r *rig) setAsideOf(id uint64, label store.Label, n, size int) string {
 	r.t.Helper()
 	time.Sleep(time.Nanosecond) // sets are ordered by time
 	q, _, err := r.store.Open(backingqueue.ID(id), backingqueue.Options{Durable: true})
-	r.must(err)
+	must.Succeed(r.t, err)
 	for i := range n {
 		body := fmt.Append(nil, i+1)
 		body = append(body, make([]byte, max(size-len(body), 0))...)
 		_, err := q.Append(backingqueue.Entry{Seq: uint64(i + 1), Message: message.Message{RoutingKey: "old", Persistent: true, Body: body}})
-		r.must(err)
+		must.Succeed(r.t, err)
 	}
-	r.must(q.Close())
+	must.Succeed(r.t, q.Close())
 	_, err = r.store.SetAsideAs(backingqueue.ID(id), label)
-	r.must(err)
+	must.Succeed(r.t, err)
 	sets, err := r.Sets()
-	r.must(err)
+	must.Succeed(r.t, err)
 	return sets[len(sets)-1].Name
 }
 
@@ -305,7 +283,7 @@ func TestRefusedMessages(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		r := newRig(t)
 		args, err := field.AppendTable(nil, door.Table{"x-max-length": int32(2), "x-overflow": "reject-publish"})
-		r.must(err)
+		must.Succeed(r.t, err)
 		id := r.meta.Must(&state.DeclareQueue{Vhost: "/", Name: "orders", Durable: true, Node: brokertest.Self, Arguments: args}).Queue
 		set := r.setAside(id, ofOrders, 5)
 		out, err := r.Publish(t.Context(), Request{Set: set})
@@ -327,8 +305,8 @@ func TestDamagedSet(t *testing.T) {
 		id := r.declare("orders")
 		name := r.setAsideOf(id, ofOrders, 5, 1000)
 		sets, err := r.Sets()
-		r.must(err)
-		r.must(r.disk.FlipBit(sets[0].Path+"/0000000001.segment", 2500, 3))
+		must.Succeed(r.t, err)
+		must.Succeed(r.t, r.disk.FlipBit(sets[0].Path+"/0000000001.segment", 2500, 3))
 		out, err := r.Publish(t.Context(), Request{Set: name})
 		if err != nil || out.Published != 4 || out.Damage == "" || !out.Kept {
 			t.Errorf("%+v, %v", out, err)
@@ -348,7 +326,7 @@ func TestNamesOfSets(t *testing.T) {
 		r.setAside(id, store.Label{}, 1)
 		r.setAside(99, store.Label{}, 1)
 		sets, err := r.Sets()
-		r.must(err)
+		must.Succeed(r.t, err)
 		var names []string
 		for _, s := range sets {
 			names = append(names, s.VHost+s.Label.Name)

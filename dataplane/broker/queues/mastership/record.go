@@ -65,15 +65,3 @@ func Assignment(q *state.Queue) mirror.Assignment {
 	}
 	return a
 }
-
-// DecideUnwritten decides what an unwritten copy, one with nothing on disk, does while its queue is down. Either the queue never stored a
-// message, or the disk is an old snapshot, and continuing from it would lose messages. The copy cannot tell which, so:
-//
-//   - If last is true, all other copies that should hold the confirmed messages are unwritten too, and this copy may continue the queue.
-//   - If waits is true, the record says already that this copy is unwritten, and the copy waits for the others.
-//   - Otherwise the copy has to report that it is unwritten.
-func DecideUnwritten(q *state.Queue, node string) (last, waits bool) {
-	// q.Written says that some copy has messages, which proves that an unwritten copy is incomplete.
-	last = !q.Written && q.OthersUnwritten(node)
-	return last, !last && q.IsUnwritten(node)
-}

@@ -19,23 +19,6 @@ import (
 
 // This file tests the conditions under which a copy moves, is repaired, is trusted or is read.
 
-func TestFailedCopyIsOpenedAgainOnceItIsOutOfTheViewOrAlone(t *testing.T) {
-	for _, c := range []struct {
-		name   string
-		change func(*state.Queue)
-		want   bool
-	}{
-		{"it is in the view", func(*state.Queue) {}, false},
-		{"it is joining", func(q *state.Queue) { q.Members[0].State, q.Members[2].State = state.MemberJoining, state.MemberUp }, true},
-		{"another incarnation is in the view", func(q *state.Queue) { q.Members[0].Incarnation++ }, true},
-		{"it is alone", func(q *state.Queue) { q.Members = q.Members[:1] }, true},
-	} {
-		own := loneCopy()
-		c.change(own.q)
-		wantEqual(t, "it may be opened when "+c.name, (&failure{c: own}).out(), c.want)
-	}
-}
-
 func TestAttachShowsActivityOnlyWithPublishersOrConsumers(t *testing.T) {
 	both := &protocol.Attach{Origins: make([]protocol.AttachOrigin, 1), Consumers: make([]protocol.Consumer, 1)}
 	wantEqual(t, "activity", []bool{showsClientActivity(&protocol.Attach{}), showsClientActivity(both)}, []bool{false, true})

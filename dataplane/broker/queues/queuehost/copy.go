@@ -87,9 +87,8 @@ type queueCopy struct {
 	// found says that the store had something of this queue when it was opened.
 	found bool
 	// unwritten says that the store had nothing of this queue, and shows no sign of having lost anything.
-	unwritten bool
-	// salvage says that the copy has lost its place in the queue, and may have messages that the queue lacks; see leave.
-	salvage            bool           // The copy may have messages that the queue lacks; see leave.
+	unwritten          bool
+	doubted            bool           // see mastership.Remains
 	ring               *driver.Member // the replica's membership in the ring, once it has joined
 	process            *queue.Process
 	scan               *scan                        // the cached scan of an MQTT session table; see mentions

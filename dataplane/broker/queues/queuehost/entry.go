@@ -9,9 +9,6 @@ import (
 
 // entry brings a copy that the queue's record in the metadata lists as joining into the view, the set of copies that are up. The copy
 // enters as a mirror of the master or, if the queue is down, as its next master.
-//
-// A copy vouches for the queue if the record counts on it to have every confirmed message. The reserve consists of such copies that left
-// while the queue could confirm nothing. A copy is unwritten if nothing was ever stored in it.
 type entry struct {
 	c           *queueCopy
 	offeredTo   string      // the master's node, while the copy is asking it for admission
@@ -23,26 +20,32 @@ type entry struct {
 	fallbackAt    time.Duration // when the wait for a complete copy ends in fallbackEpoch
 }
 
-// start begins the copy's way into the view. If the queue is down, the copy tries to continue it. Otherwise it is offered to the
-// master, unless it is in the reserve and has come back damaged, which it must report first.
+// start begins the copy's way into the view, as mastership.Enter decides it.
 func (e *entry) start() error {
 	c, q := e.c, e.c.q
 	if q.Status == state.QueueDown {
-		return e.recover()
+		if err := e.prepareRecovery(); err != nil {
+			return err
+		}
 	}
-	master, ok := q.MasterMember()
-	if !ok || master.Node == c.host.cfg.Self.Name {
-		return nil
+	switch next := mastership.Enter(q, c.host.cfg.Self.Name, c.disk()); next.Step {
+	case mastership.Offer:
+		e.offeredTo = q.Master
+		c.host.offers.add(q.Master, c)
+	case mastership.Compete:
+		e.becomeCandidate()
+	case mastership.ReportDamage:
+		e.proposeRecovery(0, next.Report)
 	}
-	// The damage must be reported first. After joining, nothing on the copy's disk would show that it came back with less than the record
-	// vouches for.
-	if m, _ := q.Member(c.host.cfg.Self.Name); q.InReserve(m.Node) && !(c.found && c.replica.IsIntact()) {
-		e.proposeRecovery(0, damageReport(q, m))
-		return nil
-	}
-	e.offeredTo = master.Node
-	c.host.offers.add(master.Node, c)
 	return nil
+}
+
+// disk returns what the open copy knows of its store.
+func (c *queueCopy) disk() mastership.Disk {
+	return mastership.Disk{
+		Found: c.found, Unwritten: c.unwritten, HasMessages: c.store.Stats().Messages > 0 && !c.outdated(),
+		Intact: c.replica.IsIntact(), Synchronised: c.replica.Synchronised(), OnlyKnownLosses: c.replica.HasOnlyKnownLosses(),
+	}
 }
 
 // stop cancels the offer, the candidacy and the timer that were started for an earlier record. Their late callbacks do nothing, since
@@ -63,53 +66,24 @@ func (e *entry) stop() {
 	}
 }
 
-// recover decides what this copy does for a queue that is down (docs/design/recovery.md). A copy that has what the record vouches
-// for becomes a candidate to continue the queue. A copy that lacks something reports that instead, unless it is the last one and
-// can name its losses. An unwritten copy waits until it is the last one.
-func (e *entry) recover() error {
-	c := e.c
+// prepareRecovery brings the copy of a queue that is down to the best standing that the record allows it (docs/design/recovery.md).
+func (e *entry) prepareRecovery() error {
+	c, self := e.c, e.c.host.cfg.Self.Name
 	// If every other copy that should be complete is unwritten, no better copy can return, so this one accepts its disk's losses.
-	if self := c.host.cfg.Self.Name; c.q.Vouches(self) && c.q.OthersUnwritten(self) {
+	if c.q.Vouches(self) && c.q.OthersUnwritten(self) {
 		if err := c.replica.AcceptDamage(); err != nil {
 			return err
 		}
 	}
-	// found means that the store had something of the queue. A copy in the reserve has every confirmed message, so it may continue the
-	// queue although it does not count as synchronised.
-	if c.found && c.q.InReserve(c.host.cfg.Self.Name) {
+	// A copy in the reserve has every confirmed message, so it may continue the queue although it does not count as synchronised.
+	if c.found && c.q.InReserve(self) {
 		if err := c.replica.AcceptReserve(); err != nil {
 			return err
 		}
 	}
-	// The fallback is the unsynchronised mirror that is promoted if no complete copy returns in time.
-	if c.q.Fallback() == c.host.cfg.Self.Name {
+	if c.q.Fallback() == self {
 		e.proposeFallbackPromotion()
 	}
-	// An empty disk may be an old snapshot, so an unwritten copy may continue the queue only if all other vouching copies are unwritten too
-	// (last). waits means that this copy has already reported being unwritten.
-	last, waits := mastership.DecideUnwritten(c.q, c.host.cfg.Self.Name)
-	if c.unwritten && waits {
-		return nil
-	}
-	m, _ := c.q.Member(c.host.cfg.Self.Name)
-	since, vouches := mastership.VouchesSince(c.q, m.Node)
-	if !vouches {
-		return nil
-	}
-	if (c.found || c.unwritten && last) && c.replica.Synchronised() {
-		e.becomeCandidate(since)
-		return nil
-	}
-	// This copy cannot continue the queue now, and reports that. Three flags qualify the report:
-	//   - Unwritten: the copy is empty, perhaps rightly. It still vouches for the queue, but ranks behind the other copies.
-	//   - Written: the copy has messages, which proves that every unwritten copy of the queue is incomplete.
-	//   - UnlessLast: the copy knows exactly which messages it has lost, so it can continue without them. The metadata refuse the report if
-	//     no other copy vouches.
-	report := damageReport(c.q, m)
-	report.Unwritten = c.unwritten && !last && !c.q.Written
-	report.Written = c.store.Stats().Messages > 0 && !c.outdated() // An outdated copy ranks last, like an empty one.
-	report.UnlessLast = c.found && c.replica.HasOnlyKnownLosses()
-	e.proposeRecovery(0, report)
 	return nil
 }
 
@@ -126,10 +100,10 @@ func (e *entry) proposeFallbackPromotion() {
 	e.proposeRecovery(e.fallbackAt-c.host.uptime(), cmd)
 }
 
-// becomeCandidate makes this copy a candidate to continue its queue, and proposes RecoverQueue if it is chosen. since is the incarnation of
-// this node in which the copy was last known to be complete.
-func (e *entry) becomeCandidate(since uint64) {
+// becomeCandidate makes this copy a candidate to continue its queue, and proposes RecoverQueue if it is chosen.
+func (e *entry) becomeCandidate() {
 	c, h, attempt := e.c, e.c.host, e.attempt
+	since, _ := mastership.VouchesSince(c.q, h.cfg.Self.Name)
 	recovery := mastership.Recovery{
 		Queue: c.q, Self: h.cfg.Self.Name, Wait: h.cfg.RecoveryWait, Since: h.uptime(),
 		// NoPowerLoss means that the machine has not failed since the copy was complete, so the disk cannot have lost anything unnoticed.
@@ -140,13 +114,6 @@ func (e *entry) becomeCandidate(since uint64) {
 	}
 	e.isCandidate = true
 	h.recoveries.add(&candidate{Recovery: recovery, chosen: func(cmd *state.RecoverQueue) { e.postRecoveryProposal(attempt, 0, cmd) }})
-}
-
-// damageReport returns the command that tells the metadata that a member's copy lacks what the record vouches for.
-func damageReport(q *state.Queue, m state.Member) *state.MirrorUnsynchronised {
-	return &state.MirrorUnsynchronised{
-		Queue: q.ID, Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex, Reason: "its copy on disk is missing or damaged",
-	}
 }
 
 // proposeRecovery proposes cmd after a wait, and again until the record changes.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"warren/dataplane/broker/queues/mastership"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/base/retry"
-	"warren/metadata/state"
 )
 
 // A copy that has failed is opened again after a pause. The pause grows from repairMin to repairMax with each failure, and starts
@@ -86,16 +86,14 @@ func (f *failure) stop() {
 	}
 }
 
-// repair opens the copy again, according to the queue's newest record in the metadata. While that record still has the copy in a view with
-// other copies, repair repeats the request to leave instead, because the ring must not mistake the reopened copy for the member that has
-// failed.
+// repair opens the copy again, according to the queue's newest record. While that record still has the copy in a view with other copies,
+// repair repeats the request to leave instead.
 func (f *failure) repair() error {
 	c := f.c
 	if !f.on {
 		return nil
 	}
-	if !f.out() {
-		f.leave()
+	if f.leave() {
 		f.retry(time.Second)
 		return nil
 	}
@@ -106,50 +104,12 @@ func (f *failure) repair() error {
 	return c.assign(c.q)
 }
 
-// out reports whether the copy may be opened again: its queue is deleted, or the record has it out of the view or alone in the
-// view.
-func (f *failure) out() bool {
-	if f.deleted {
-		return true
+// leave proposes the change of the view that the repair has to wait for, and reports whether there is one.
+func (f *failure) leave() (waits bool) {
+	cmd := mastership.LeaveView(f.c.q, f.c.host.cfg.Self)
+	if cmd == nil || f.deleted {
+		return false
 	}
-	self := f.c.host.cfg.Self
-	m, ok := f.c.q.Member(self.Name)
-	if !ok || m.State != state.MemberUp || m.Incarnation != self.Incarnation {
-		return true
-	}
-	return len(f.c.q.View()) == 1
-}
-
-// leave proposes the change of the view that the repair waits for. A failed mirror is dropped. A failed master with a synchronised
-// mirror reports itself as unsynchronised, so that the mirror takes over. A master without such a mirror keeps the queue, and has
-// the other members dropped one by one.
-func (f *failure) leave() {
-	c, self := f.c, f.c.host.cfg.Self.Name
-	m, ok := c.q.Member(self)
-	if !ok || f.out() {
-		return
-	}
-	drop := func(m state.Member) state.Command {
-		return &state.DropMirror{Queue: c.q.ID, Node: m.Node, JoinIndex: m.JoinIndex, View: c.q.ViewVersion}
-	}
-	cmd := drop(m)
-	if c.q.Master == self {
-		cmd = nil
-		for _, o := range c.q.Members {
-			if o.Node == self || o.State != state.MemberUp {
-				continue
-			}
-			if cmd == nil {
-				cmd = drop(o)
-			}
-			if o.Synchronised {
-				cmd = &state.MirrorUnsynchronised{
-					Queue: c.q.ID, Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex, Reason: "the copy has failed",
-					UnlessLast: true, // refused if no other member is synchronised by then
-				}
-				break
-			}
-		}
-	}
-	c.submitOrWarn("could not remove a failed copy from the view", cmd)
+	f.c.submitOrWarn("could not remove a failed copy from the view", cmd)
+	return true
 }

@@ -78,9 +78,9 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	self := c.host.cfg.Self
 	m, ok := q.Member(self.Name)
 	if !ok {
-		return c.leave()
+		return c.depart()
 	}
-	c.salvage = false // a member's messages are compared with the master's instead
+	c.doubted = false // a member's messages are compared with the master's instead
 	if m.Incarnation != self.Incarnation || m.State == state.MemberAway {
 		return nil // the record is about an earlier or a later incarnation of this node
 	}
@@ -137,33 +137,29 @@ func (c *queueCopy) nodesChanged(ev evNodes) error {
 	return nil
 }
 
-// leave deletes this node's copy, because the queue's record no longer lists it. If the queue may lack some of the copy's messages, the
-// copy asks to be readmitted as a holder instead, which keeps its place until those messages have returned. If the queue keeps no holders,
-// the messages are quarantined first.
-func (c *queueCopy) leave() error {
-	// A late copy is one that was away when its queue went on, and may have confirmed messages that the queue lacks.
-	late, isLate := c.q.LateCopy(c.host.cfg.Self.Name)
-	mayHoldLost := c.salvage || isLate || (c.replica != nil && c.replica.MayHoldLostMessages())
-	if mayHoldLost && c.q.KeepsHolders() {
+// depart deletes this node's copy, because the queue's record no longer lists it. mastership.Depart decides what is done first for
+// messages that the queue may lack.
+func (c *queueCopy) depart() error {
+	remains := mastership.Remains{Doubted: c.doubted, MayHoldLost: c.replica != nil && c.replica.MayHoldLostMessages()}
+	plan := mastership.Depart(c.q, c.host.cfg.Self.Name, remains)
+	if plan.AskReadmission {
 		if asked, err := c.askForReadmission(); asked || err != nil {
 			return err
 		}
 	}
-	// late.Next is the position from which the queue continued, or 0 if that is unknown. If it is known, only the messages from there on
-	// are quarantined. Otherwise all are, as they are for a stale copy that is marked for salvage.
-	if late.Next > 0 {
+	if plan.QuarantineEnd != nil {
 		if err := c.open(); err != nil {
 			return err
 		}
-		if err := c.replica.QuarantineLateEnd(late); err != nil {
+		if err := c.replica.QuarantineLateEnd(*plan.QuarantineEnd); err != nil {
 			return err
 		}
 	}
-	if c.salvage || isLate && late.Next == 0 {
-		if err := c.keepForSalvage(); err != nil {
+	if plan.QuarantineAll {
+		if err := c.quarantineAll(); err != nil {
 			return err // the repair tries again
 		}
-		c.salvage = false
+		c.doubted = false
 	}
 	if err := c.open(); err != nil {
 		return err

@@ -22,7 +22,7 @@ const (
 
 // dropStaleCopies removes the copies on disk that were dropped from their queues while the node was away, and would otherwise stay until
 // those queues are deleted. Such a copy may have the only intact form of a message that was lost since, so it is simply deleted only if its
-// queue is known to have lost nothing (see queueCopy.leave).
+// queue is known to have lost nothing (see mastership.Depart).
 func (h *Host) dropStaleCopies() {
 	var stale []*state.Queue
 	for _, id := range h.cfg.Store.IDs() {
@@ -94,22 +94,22 @@ func (h *Host) dropByMasterAnswers(master string, queues []*state.Queue) (unknow
 	return unknown
 }
 
-// dropStale removes a stale copy from the disk, after quarantining its messages if salvage is set. It does so through a queueCopy that
+// dropStale removes a stale copy from the disk, after quarantining its messages if they are doubted. It does so through a queueCopy that
 // leaves at once. If this node becomes a member of the queue again meanwhile, the new copy therefore waits for the removal.
-func (h *Host) dropStale(q *state.Queue, salvage bool) {
+func (h *Host) dropStale(q *state.Queue, doubted bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.makeStale(q, salvage)
+	h.makeStale(q, doubted)
 }
 
 // makeStale is dropStale for a caller that holds mu.
-func (h *Host) makeStale(q *state.Queue, salvage bool) {
+func (h *Host) makeStale(q *state.Queue, doubted bool) {
 	id := backingqueue.ID(q.ID)
 	if _, kept := h.kept[id]; kept || h.ended || h.copies[id] != nil {
 		return
 	}
 	c := newCopy(h, q)
-	c.salvage = salvage
+	c.doubted = doubted
 	h.copies[id] = c
 	c.post(evNodes{up: h.up})
 	h.assign(q)
@@ -147,8 +147,8 @@ func (c *queueCopy) proposeReadmission(q *state.Queue) {
 	})
 }
 
-// keepForSalvage quarantines the messages of a stale copy, because the queue may have lost them.
-func (c *queueCopy) keepForSalvage() error {
+// quarantineAll quarantines the messages of a stale copy, because the queue may have lost them.
+func (c *queueCopy) quarantineAll() error {
 	if err := c.closeStore(); err != nil {
 		return err
 	}

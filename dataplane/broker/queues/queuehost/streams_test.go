@@ -262,7 +262,8 @@ func TestReadersWaitAtALostMessageWhileTheOldestCopyIsNotSynchronised(t *testing
 			w.synced(s, 3)
 		}
 		w.holdBack(everyCommand)
-		w.Must(damageReport(record, record.Members[0]))
+		own := record.Members[0]
+		w.Must(&state.MirrorUnsynchronised{Queue: record.ID, Node: own.Node, Incarnation: own.Incarnation, JoinIndex: own.JoinIndex})
 		reader := w.isActingMaster(s).readStream(s, stream.Start{Kind: stream.AtOffset, AwaitCopies: true})
 		w.wantRecords(reader)
 		w.holdBack(nil)

@@ -8,7 +8,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/analysis"
 	"warren/dataplane/broker/bridge/protected"
-	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/mirror/snapshot"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/parameter"
@@ -35,13 +35,13 @@ func (a backupAdmin) handlers() []admin.Handler {
 		admin.HandleList(admin.BackupDefaults, a.backupDefaults),
 		admin.HandleAction(admin.BackupPutUser, a.backupPutUser),
 		admin.HandleChangingQuery(admin.BackupDefine, a.backupDefine),
-		admin.HandleList(admin.BackupSurvey, forwarded(a, admin.BackupSurvey.All, queuehost.Backups.Survey)),
-		admin.HandleList(admin.BackupMark, forwarded(a, admin.BackupMark.All, queuehost.Backups.Mark)),
-		admin.HandleQuery(admin.BackupRead, forwarded(a, admin.BackupRead.Ask, queuehost.Backups.Read)),
-		admin.HandleList(admin.BackupReadMany, forwarded(a, admin.BackupReadMany.All, queuehost.Backups.ReadMany)),
-		admin.HandleList(admin.BackupDigests, forwarded(a, admin.BackupDigests.All, queuehost.Backups.Digests)),
+		admin.HandleList(admin.BackupSurvey, forwarded(a, admin.BackupSurvey.All, copyaccess.Backups.Survey)),
+		admin.HandleList(admin.BackupMark, forwarded(a, admin.BackupMark.All, copyaccess.Backups.Mark)),
+		admin.HandleQuery(admin.BackupRead, forwarded(a, admin.BackupRead.Ask, copyaccess.Backups.Read)),
+		admin.HandleList(admin.BackupReadMany, forwarded(a, admin.BackupReadMany.All, copyaccess.Backups.ReadMany)),
+		admin.HandleList(admin.BackupDigests, forwarded(a, admin.BackupDigests.All, copyaccess.Backups.Digests)),
 		admin.HandleQuery(admin.BackupRestore, forwarded(a, admin.BackupRestore.Ask, a.restoreStep)),
-		admin.HandleQuery(admin.BackupEnd, forwarded(a, admin.BackupEnd.Ask, func(b queuehost.Backups, _ context.Context, at snapshot.Address) (admin.None, error) {
+		admin.HandleQuery(admin.BackupEnd, forwarded(a, admin.BackupEnd.Ask, func(b copyaccess.Backups, _ context.Context, at snapshot.Address) (admin.None, error) {
 			b.Sessions.End(at.Session)
 			return admin.None{}, nil
 		})),
@@ -51,7 +51,7 @@ func (a backupAdmin) handlers() []admin.Handler {
 // forwarded makes the handler of a backup request that names a node. It calls answer if the request is for this node, and forward
 // otherwise.
 func forwarded[A interface{ Addressee() string }, R any](
-	a backupAdmin, forward func(context.Context, admin.Node, A) (R, error), answer func(queuehost.Backups, context.Context, A) (R, error),
+	a backupAdmin, forward func(context.Context, admin.Node, A) (R, error), answer func(copyaccess.Backups, context.Context, A) (R, error),
 ) func(context.Context, A) (R, error) {
 	return func(ctx context.Context, request A) (r R, err error) {
 		if node := request.Addressee(); node != a.cfg.Node {
@@ -69,7 +69,7 @@ func forwarded[A interface{ Addressee() string }, R any](
 }
 
 // restoreStep carries out one step of restoring a queue's messages, and logs when the restore begins or has to begin anew.
-func (a backupAdmin) restoreStep(b queuehost.Backups, ctx context.Context, r snapshot.RestoreRequest) (snapshot.Progress, error) {
+func (a backupAdmin) restoreStep(b copyaccess.Backups, ctx context.Context, r snapshot.RestoreRequest) (snapshot.Progress, error) {
 	var q *state.Queue
 	a.n.View(func(s *state.State) { q, _ = s.QueueByID(r.Queue) })
 	p, err := b.Restore(ctx, r)

@@ -11,7 +11,7 @@ import (
 	"warren/dataplane/broker/clients/mqttsession"
 	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/door/mqtt"
 	"warren/dataplane/door/mqtt/packet"
 	"warren/metadata/state"
@@ -54,7 +54,7 @@ func (a mqttAdmin) listRetained(ctx context.Context, f admin.TopicFilter, row fu
 	}
 	topics := a.topics()
 	var refused error
-	err = service.ListRetained(ctx, f.VHost, key, func(r *queuehost.Row) error {
+	err = service.ListRetained(ctx, f.VHost, key, func(r *copyaccess.Row) error {
 		refused = row(admin.RetainedMessage{Topic: topics.TopicOf(r.Key), Size: r.Size, Expires: a.unixMillis(r.Expiry)})
 		return refused
 	})

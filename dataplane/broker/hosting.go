@@ -191,7 +191,7 @@ func (inc *incarnation) sessionConfig() session.Config {
 }
 
 func (inc *incarnation) readStream(ctx context.Context, q *state.Queue, start stream.Start, filter *stream.Filter) (session.StreamReader, error) {
-	return inc.queues.ReadStream(ctx, q.ID, start, filter)
+	return inc.queues.Copies().ReadStream(ctx, q.ID, start, filter)
 }
 
 // peek reads the first messages of the queue in which an x-recent-history exchange keeps its recent messages, and returns them as if they

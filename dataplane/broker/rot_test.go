@@ -112,7 +112,7 @@ func TestStreamSurvivesDamageInAllCopiesAtOnce(t *testing.T) {
 					m.rot(rotten[i])
 				}
 				for _, m := range n {
-					r, err := currentInc{m.Node}.queues().ReadStream(t.Context(), m.queue("s").ID, stream.Start{Kind: stream.AtOffset}, nil)
+					r, err := currentInc{m.Node}.queues().Copies().ReadStream(t.Context(), m.queue("s").ID, stream.Start{Kind: stream.AtOffset}, nil)
 					must.Succeed(t, err)
 					ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 					defer cancel()

@@ -8,6 +8,7 @@
 //   - harm: the judgement of how a change of a queue's arguments or policies would endanger its messages.
 //   - relay: the transport of publishes and deliveries between a client's node and the master's node.
 //   - queuehost: the masters and mirrors on this node, and the scheduler of their synchronisations.
+//   - copyaccess: the visitors of those copies: backups, restores, and the readers of streams and of MQTT's tables.
 //   - queueproxy: the stand-ins through which a channel publishes to and consumes from a queue on any node.
 //   - deadletter: the routing and delivery of dead letters and of delayed messages that are due.
 //   - mastership: the decisions about a master: whether it may act now, and which copy continues a queue that is down.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/door"
 	"warren/dataplane/link"
 	"warren/dataplane/queue"
@@ -256,7 +256,7 @@ func (d *Device) hasNoRows(ctx context.Context) bool {
 	}
 	s := d.service
 	if table, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); exists && s.cfg.Links.Silent(table.Master) {
-		mentioned, err := s.remote.MayMentionClient(ctx, s.cfg.Self.Name, table.ID, d.id.ClientID)
+		mentioned, err := copyaccess.MayMentionClient(ctx, s.cfg.Links, s.cfg.Self.Name, table.ID, d.id.ClientID)
 		return err == nil && !mentioned
 	}
 	a, err := s.lookup(ctx, d.id.VHost, state.SessionTable, d.rowsRequest())
@@ -264,8 +264,8 @@ func (d *Device) hasNoRows(ctx context.Context) bool {
 }
 
 // rowsRequest selects the client's rows in the table of sessions.
-func (d *Device) rowsRequest() queuehost.LookupRequest {
-	return queuehost.LookupRequest{Prefix: d.id.ClientID + queue.KeySeparator}
+func (d *Device) rowsRequest() copyaccess.LookupRequest {
+	return copyaccess.LookupRequest{Prefix: d.id.ClientID + queue.KeySeparator}
 }
 
 // hearsMajority reports whether this node hears from a majority of the nodes that are up. The check keeps an isolated node from concluding

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/declare/mqtttable"
-	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
@@ -53,7 +53,7 @@ func (d *Device) LoadState(ctx context.Context, clean bool, mayTakeOver func() e
 	var wills []string
 	var rowNamesUser bool
 	// leaving says that messages which the table has released for this client, such as a will, have not reached all their targets yet.
-	leaving, err := s.walkRows(ctx, d.id.VHost, state.SessionTable, d.rowsRequest(), func(r *queuehost.Row) error {
+	leaving, err := s.walkRows(ctx, d.id.VHost, state.SessionTable, d.rowsRequest(), func(r *copyaccess.Row) error {
 		part := r.Key[len(d.id.ClientID):]
 		switch {
 		case part == sessionPart:
@@ -99,7 +99,7 @@ func flagByte(set bool) []byte {
 // flight at the timeout.
 func (d *Device) awaitReleased(ctx context.Context, timeout time.Duration) (leaving bool, err error) {
 	// Only the page's Leaving matters here, not its rows.
-	none := queuehost.LookupRequest{Prefix: d.id.ClientID + willPart}
+	none := copyaccess.LookupRequest{Prefix: d.id.ClientID + willPart}
 	for end := time.Now().Add(timeout); time.Now().Before(end); {
 		page, err := d.service.lookup(ctx, d.id.VHost, state.SessionTable, none)
 		if err != nil || !page.Leaving {
@@ -120,7 +120,7 @@ func (d *Device) awaitEarlierWill(ctx context.Context) error {
 		return nil
 	}
 	// This lookup only waits until the table of retained messages is available.
-	_, err := d.service.lookup(ctx, d.id.VHost, state.RetainedTable, queuehost.LookupRequest{Prefix: queue.KeySeparator})
+	_, err := d.service.lookup(ctx, d.id.VHost, state.RetainedTable, copyaccess.LookupRequest{Prefix: queue.KeySeparator})
 	if err == nil {
 		_, err = d.awaitReleased(ctx, retriedWait)
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/memory"
-	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/door/outgoing"
 	"warren/dataplane/link"
 	"warren/metadata/state"
@@ -74,7 +74,7 @@ func (d *Device) Retained(
 	r.MaxBytes = memory.ConsumerAllowance
 	release := func() {}
 	defer func() { release() }()
-	var a queuehost.LookupAnswer
+	var a copyaccess.LookupAnswer
 	for {
 		if a, err = s.lookup(ctx, d.id.VHost, state.RetainedTable, r); err != nil {
 			return nil, "", err

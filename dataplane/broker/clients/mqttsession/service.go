@@ -9,7 +9,6 @@ import (
 
 	"warren/dataplane/broker/auth/accounts"
 	"warren/dataplane/broker/clients/session"
-	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/broker/queues/queueproxy"
 	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/door/outgoing"
@@ -67,9 +66,8 @@ type Config struct {
 
 // Service serves MQTT clients (devices) until its context ends. All methods may be called from any goroutine.
 type Service struct {
-	ctx    context.Context
-	cfg    Config
-	remote queuehost.Remote
+	ctx context.Context
+	cfg Config
 
 	pendingSubscriptions subscriptionSet
 	awaitingRetained     rounds // lets many clients share one round of requests to the other nodes
@@ -93,7 +91,7 @@ type identity struct {
 // New makes a service; Run does its background work.
 func New(ctx context.Context, cfg Config) *Service {
 	return &Service{
-		ctx: ctx, cfg: cfg, remote: queuehost.Remote{Caller: cfg.Links},
+		ctx: ctx, cfg: cfg,
 		claims: newClaims(), hubs: map[hubKey]*hub{}, writers: map[tableKey]*writer{},
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
@@ -42,7 +42,7 @@ func (s *Service) ensureTable(ctx context.Context, vhost, name string) (*state.Q
 }
 
 // lookup reads one page of a table, with every change that was confirmed before. A table that does not exist has no rows.
-func (s *Service) lookup(ctx context.Context, vhost, name string, r queuehost.LookupRequest) (a queuehost.LookupAnswer, err error) {
+func (s *Service) lookup(ctx context.Context, vhost, name string, r copyaccess.LookupRequest) (a copyaccess.LookupAnswer, err error) {
 	if _, exists := s.cfg.Routes.Queue(vhost, name); !exists {
 		return a, nil
 	}
@@ -63,7 +63,7 @@ func (s *Service) lookup(ctx context.Context, vhost, name string, r queuehost.Lo
 }
 
 // tryLookup makes one attempt of lookup.
-func (s *Service) tryLookup(ctx context.Context, vhost, name string, r queuehost.LookupRequest) (a queuehost.LookupAnswer, err error) {
+func (s *Service) tryLookup(ctx context.Context, vhost, name string, r copyaccess.LookupRequest) (a copyaccess.LookupAnswer, err error) {
 	q, exists := s.cfg.Routes.Queue(vhost, name)
 	if !exists {
 		return a, nil
@@ -82,19 +82,19 @@ func (s *Service) tryLookup(ctx context.Context, vhost, name string, r queuehost
 }
 
 // askMaster sends a lookup to a table's master. It gives up if the table gets another master or stops running.
-func (s *Service) askMaster(ctx context.Context, table *state.Queue, r queuehost.LookupRequest) (queuehost.LookupAnswer, error) {
+func (s *Service) askMaster(ctx context.Context, table *state.Queue, r copyaccess.LookupRequest) (copyaccess.LookupAnswer, error) {
 	ctx, stop := retry.ContextWhile(ctx, func() bool {
 		now, exists := s.cfg.Routes.Queue(table.Vhost, table.Name)
 		return exists && now.ID == table.ID && now.Epoch == table.Epoch && now.Status == state.QueueRunning
 	})
 	defer stop()
 	r.Queue = table.ID
-	return s.remote.Lookup(ctx, table.Master, r)
+	return copyaccess.Lookup(ctx, s.cfg.Links, table.Master, r)
 }
 
 // walkRows calls each for the rows of all pages. It reports whether messages with the prefix that the table has released were still in flight.
 func (s *Service) walkRows(
-	ctx context.Context, vhost, name string, r queuehost.LookupRequest, each func(*queuehost.Row) error,
+	ctx context.Context, vhost, name string, r copyaccess.LookupRequest, each func(*copyaccess.Row) error,
 ) (leaving bool, err error) {
 	for {
 		page, err := s.lookup(ctx, vhost, name, r)
@@ -109,8 +109,8 @@ func (s *Service) walkRows(
 }
 
 // retainedRequest selects the retained messages that match a binding key.
-func retainedRequest(pattern string) queuehost.LookupRequest {
-	r := queuehost.LookupRequest{Pattern: pattern, Prefix: pattern}
+func retainedRequest(pattern string) copyaccess.LookupRequest {
+	r := copyaccess.LookupRequest{Pattern: pattern, Prefix: pattern}
 	if at := strings.IndexAny(pattern, "*#"); at >= 0 {
 		r.Prefix = strings.TrimSuffix(pattern[:at], ".")
 	}
@@ -126,7 +126,7 @@ func (d *Device) EnsureRetainedTable(ctx context.Context) error {
 }
 
 // ListRetained calls each for the retained messages of a virtual host that match a binding key, without their bodies.
-func (s *Service) ListRetained(ctx context.Context, vhost, pattern string, each func(*queuehost.Row) error) error {
+func (s *Service) ListRetained(ctx context.Context, vhost, pattern string, each func(*copyaccess.Row) error) error {
 	r := retainedRequest(pattern)
 	r.NoBodies = true
 	_, err := s.walkRows(ctx, vhost, state.RetainedTable, r, each)
@@ -152,7 +152,7 @@ func (s *Service) DeleteRetained(ctx context.Context, vhost, pattern string) (de
 		}
 		return nil
 	}
-	err = s.ListRetained(ctx, vhost, pattern, func(r *queuehost.Row) error {
+	err = s.ListRetained(ctx, vhost, pattern, func(r *copyaccess.Row) error {
 		open++
 		// As in MQTT, a retained message without a body deletes its key. The two zero bytes are the flags of an empty list of properties.
 		empty := message.Message{RoutingKey: r.Key, Properties: []byte{0, 0}, Persistent: true}

@@ -13,7 +13,7 @@ import (
 
 	"warren/dataplane/broker/auth/accounts"
 	"warren/dataplane/broker/declare/mqtttable"
-	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
@@ -228,8 +228,8 @@ func rightsDigest(st *state.State, vhost string) uint64 {
 // processed all of them.
 func (s *Service) sweep(vhost string) bool {
 	var releasing, orphans []string
-	wills := queuehost.LookupRequest{Part: willPart}
-	_, err := s.walkRows(s.ctx, vhost, state.SessionTable, wills, func(r *queuehost.Row) error {
+	wills := copyaccess.LookupRequest{Part: willPart}
+	_, err := s.walkRows(s.ctx, vhost, state.SessionTable, wills, func(r *copyaccess.Row) error {
 		if r.Releasing {
 			releasing = append(releasing, r.Key)
 		} else if s.orphaned(r.Key) {
@@ -277,7 +277,7 @@ func (s *Service) reviewWills(vhost string, keys []string) error {
 
 // reviewWill drops a will if its user has lost the permission for it. Otherwise, if its node has gone down, it schedules the will's release.
 func (s *Service) reviewWill(vhost, key string) error {
-	page, err := s.lookup(s.ctx, vhost, state.SessionTable, queuehost.LookupRequest{Prefix: key, Held: true, NoBodies: true})
+	page, err := s.lookup(s.ctx, vhost, state.SessionTable, copyaccess.LookupRequest{Prefix: key, Held: true, NoBodies: true})
 	if err != nil || len(page.Rows) == 0 {
 		return err
 	}

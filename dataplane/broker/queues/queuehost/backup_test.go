@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/message"
 	"warren/dataplane/mirror/snapshot"
 	"warren/dataplane/storage/backingqueue"
@@ -72,7 +73,7 @@ func TestBackupReadsOnlyTheCompleteCopyThatItChose(t *testing.T) {
 		backups := b.backups()
 		surveys, err := backups.Survey(t.Context(), snapshot.SurveyRequest{Targets: []snapshot.Target{b.target(partial), earlier, {Queue: 999}, b.target(whole)}})
 		w.must(err)
-		for i, want := range []string{errIncomplete.Error(), errIncomplete.Error(), errNoCopy.Error(), ""} {
+		for i, want := range []string{copyaccess.ErrIncomplete.Error(), copyaccess.ErrIncomplete.Error(), copyaccess.ErrNoCopy.Error(), ""} {
 			if surveys[i].Fault != want {
 				t.Errorf("survey %d has the fault %q, want %q", i, surveys[i].Fault, want)
 			}
@@ -81,7 +82,7 @@ func TestBackupReadsOnlyTheCompleteCopyThatItChose(t *testing.T) {
 		if err != nil || marks[0].Fault == "" {
 			t.Errorf("the mark of a copy that nobody watches: %+v, %v", marks, err)
 		}
-		if _, err := backups.Read(t.Context(), snapshot.ReadRequest{Target: b.target(whole), Positions: snapshot.Between(1, 2)}); !errors.Is(err, errBehind) {
+		if _, err := backups.Read(t.Context(), snapshot.ReadRequest{Target: b.target(whole), Positions: snapshot.Between(1, 2)}); !errors.Is(err, copyaccess.ErrBehind) {
 			t.Errorf("a position that the copy has not reached: %v", err)
 		}
 		if _, err := backups.Read(t.Context(), snapshot.ReadRequest{Target: b.target(whole)}); err == nil {
@@ -162,7 +163,7 @@ func TestDigestCoversAllRequestedMessages(t *testing.T) {
 			t.Errorf("digests %x, want %x: %v", sums, want.Sum(), err)
 		}
 		reads[0].Positions = snapshot.Between(1, held.Last()+2)
-		if _, err := backups.Digests(t.Context(), snapshot.ReadRequests{Reads: reads}); !errors.Is(err, errBehind) {
+		if _, err := backups.Digests(t.Context(), snapshot.ReadRequests{Reads: reads}); !errors.Is(err, copyaccess.ErrBehind) {
 			t.Errorf("a digest of messages that the copy has not reached: %v", err)
 		}
 	})

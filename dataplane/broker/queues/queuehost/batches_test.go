@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/mirror/snapshot"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/selection"
@@ -161,7 +162,7 @@ func TestMoveAndRestoreLeaveRoomForAMessageThatMayReturn(t *testing.T) {
 		run, block := w.restoreInto(q, 7), blockOf(1, "restored")
 		run.step(snapshot.StepAppend)
 		block.NoEviction = true
-		wantEqual(t, "why the restore waits", run.send(block).Waiting, waitingForReturns)
+		wantEqual(t, "why the restore waits", strings.HasPrefix(run.send(block).Waiting, "it keeps room for lost messages"), true)
 
 		w.restart(1)
 		w.synced(q, 2)
@@ -247,7 +248,7 @@ func TestOnlyAMasterWithItsLeasesSettlesMessages(t *testing.T) {
 		if got, err := b.settle(deletion(q, 1)); err != nil || got.RetryReason == "" {
 			t.Errorf("a mirror answers %+v, %v", got, err)
 		}
-		a.wantLater(deletion(999, 1), errNoCopy)
+		a.wantLater(deletion(999, 1), copyaccess.ErrNoCopy)
 		a.lease(b, false)
 		time.Sleep(2 * time.Second)
 		a.wantLater(deletion(q, 1), errUnsettled)

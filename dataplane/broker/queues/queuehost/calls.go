@@ -164,3 +164,13 @@ type Watermark struct {
 
 	Stream *StreamCopy `msgpack:"t,omitempty"` // the state of the copy, if the queue is a stream
 }
+
+// StreamCopy is the state of one copy of a stream. The copy holds the positions from First up to End, and may be read up to Safe, both
+// exclusive.
+type StreamCopy struct {
+	First uint64 `msgpack:"f"`
+	End   uint64 `msgpack:"e"`
+	Safe  uint64 `msgpack:"s"`
+	// Files is how many files on disk hold its messages, apart from the node's journal, which has the newest.
+	Files int `msgpack:"n"`
+}

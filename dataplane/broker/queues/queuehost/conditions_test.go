@@ -24,31 +24,6 @@ func TestAttachShowsActivityOnlyWithPublishersOrConsumers(t *testing.T) {
 	wantEqual(t, "activity", []bool{showsClientActivity(&protocol.Attach{}), showsClientActivity(both)}, []bool{false, true})
 }
 
-func TestLossyMirrorStaysOutOnlyOfAQueueThatCanSpareIt(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		spare, h := w.record(w.mirroredQueue(1)), loneCopy().host
-		needed := *spare
-		needed.Members = slices.DeleteFunc(slices.Clone(spare.Members), func(m state.Member) bool { return m.Node == "b" })
-		s := &suspects{host: h}
-		wantEqual(t, "a node without a record stays out", s.keepOut(spare, "c"), false)
-		h.cfg.HasLossyLinks = func(node string) bool { return node == "c" }
-		s.byNode = map[string]*suspect{"c": {measuring: true}}
-		got := []bool{s.keepOut(spare, "c"), s.keepOut(&needed, "c"), s.keepOut(spare, "b")}
-		wantEqual(t, "a spare, a needed and a sound mirror stay out", got, []bool{true, false, false})
-	})
-}
-
-func TestSuspectIsMeasuredAgainstTheLoadSinceItBecameOne(t *testing.T) {
-	inWorld(t, 2, func(t *testing.T, w *world) {
-		h := w.nodes[0].host
-		time.Sleep(time.Second)
-		sent, _ := h.cfg.Peers.Traffic()
-		one := &suspect{since: h.uptime() - 2*time.Second, sent: sent - 10}
-		h.suspects.measure("b", one)
-		wantEqual(t, "bytes a second", one.capacity.Load, 5)
-	})
-}
-
 func TestEmptyStoreIsACompleteCopyOnlyIfNothingElseExplainsIt(t *testing.T) {
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		a := w.nodes[0]
@@ -222,21 +197,6 @@ func TestOnlyTheLatestPurgeIsProposedAgainAfterAFailure(t *testing.T) {
 			})
 			time.Sleep(retryPause * 3 / 2)
 			wantEqual(t, "proposals", proposed[*state.NotePurge](w), want)
-		}
-	})
-}
-
-func TestMeasurementOfASuspectIsRenewedWhenItIsTooOld(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		q, h := w.record(w.mirroredQueue(1)), w.nodes[0].host
-		for age, renewed := range map[time.Duration]bool{capacityAge: false, capacityAge + 1: true} {
-			h.suspects.add("c")
-			one := h.suspects.byNode["c"]
-			before := h.uptime() - age
-			one.measured = before
-			h.suspects.keepOut(q, "c")
-			w.until("no measurement is under way", func() bool { return !one.measuring })
-			wantEqual(t, "it is measured again", one.measured != before, renewed)
 		}
 	})
 }

@@ -10,11 +10,13 @@ import (
 
 	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/broker/queues/mastership"
 	"warren/dataplane/door"
 	"warren/dataplane/gm"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/mirror"
+	"warren/dataplane/mirror/snapshot"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/storage/backingqueue"
@@ -83,7 +85,7 @@ type queueCopy struct {
 	q       *state.Queue
 	args    door.Table // q's decoded arguments; other copies may share the table
 	replica *mirror.Replica
-	store   backingqueue.Queue // the replica's storage
+	store   *snapshot.Tap // the replica's storage, wrapped so that backups can watch it
 	// found says that the store had something of this queue when it was opened.
 	found bool
 	// unwritten says that the store had nothing of this queue, and shows no sign of having lost anything.
@@ -91,7 +93,6 @@ type queueCopy struct {
 	doubted            bool           // see mastership.Remains
 	ring               *driver.Member // the replica's membership in the ring, once it has joined
 	process            *queue.Process
-	scan               *scan                        // the cached scan of an MQTT session table; see mentions
 	lackedLease        bool                         // it is master, and lacked a lease in the last batch
 	timeSetInBatch     bool                         // the process has been told the time in this batch
 	now                clock.Even                   // that time
@@ -105,13 +106,12 @@ type queueCopy struct {
 	failed     bool
 	dismissing bool // a proposal to end the queue's reserve is in flight
 	// asked says that somebody has asked for the figures (statistics), so they are cached if the queue is idle.
-	asked           bool
-	failures        traffic.Failures
-	restoreBarriers []queue.Barrier    // the barriers that follow the steps of a restore that are in flight
-	purges          uint64             // how many purges RecordPurge has numbered
-	second          *secondCopy        // nil until a confirm has waited for a mirror
-	predecessor     mirror.Predecessor // the master of the epoch before
-	restoreTurn     uint64             // see snapshot.Progress.Turn
+	asked        bool
+	failures     traffic.Failures
+	purges       uint64             // how many purges RecordPurge has numbered
+	second       *secondCopy        // nil until a confirm has waited for a mirror
+	predecessor  mirror.Predecessor // the master of the epoch before
+	visitorNotes copyaccess.Notes
 
 	damage    damage    // retrieves messages that the disk has lost
 	defects   defects   // counts violations of the protocols

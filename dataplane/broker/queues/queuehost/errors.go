@@ -6,11 +6,7 @@ import (
 	"warren/metadata/state"
 )
 
-var (
-	errNotMaster = errors.New("not the queue's acting master")
-	errNoCopy    = errors.New("this node has no copy of the queue")
-	errFailed    = errors.New("this node's copy of the queue has failed")
-)
+var errFailed = errors.New("this node's copy of the queue has failed")
 
 // unlessStale returns nil if the metadata have refused a command because the queue has changed or was deleted meanwhile. Otherwise it
 // returns err.

@@ -232,3 +232,14 @@ func (c *queueCopy) routeOfLetters() (routed bool, bounded []string) {
 	})
 	return routed, bounded
 }
+
+// streamCopy returns the state of this copy, or nil unless it is an open copy of a stream. It is called by the actor.
+func (c *queueCopy) streamCopy() *StreamCopy {
+	if c.replica == nil || c.q.Type != state.Stream {
+		return nil
+	}
+	store := c.replica.Store()
+	stats := store.Stats()
+	safe, _ := c.replica.SafePosition()
+	return &StreamCopy{First: max(stats.FirstSeq, 1), End: max(stats.NextSeq, 1), Safe: max(safe, 1), Files: store.Files()}
+}

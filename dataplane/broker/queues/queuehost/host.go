@@ -12,7 +12,9 @@ import (
 	"warren/dataplane/base/tasks"
 	"warren/dataplane/broker/bridge/protected"
 	"warren/dataplane/broker/cluster/events"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/broker/queues/deadletter"
+	"warren/dataplane/broker/queues/queuehost/internal/peers"
 	"warren/dataplane/broker/queues/queuehost/internal/replacement"
 	"warren/dataplane/broker/queues/queuehost/internal/scheduler"
 	"warren/dataplane/queue/protocol"
@@ -31,19 +33,20 @@ type Host struct {
 	grants              *grants                     // asks whether the leases given to nodes that are down have expired
 	wakeTimers          *tasks.Schedule[*queueCopy] // the times at which copies are to be woken
 	scheduler           *scheduler.Scheduler
-	syncParts           syncParts       // reassembles synchronisation messages from frames
-	expired             expiredLeases   // wakes the masters that lacked a lease
-	watch               watch           // the masters that wait for their rings
-	probes              probes          // finds silent and slow mirrors
-	offers              offers          // tells masters of copies that wait to enter their views
-	recoveries          recoveries      // chooses which copy continues a queue that is down
-	suspects            suspects        // the nodes whose mirrors have slowed or stalled a queue
-	lanes               lanes           // keeps urgent proposals apart from those of idle queues
-	clearanceWaits      clearances      // finds out when a promoted master may act
-	usage               usage           // sums the masters' footprints, for quotas
-	arguments           arguments       // caches the queue arguments that were decoded last
-	backgroundProposals tasks.WorkQueue // runs the copies' background proposals, a limited number at a time
-	closings            tasks.WorkQueue // closes the stores of kept copies
+	syncParts           syncParts         // reassembles synchronisation messages from frames
+	expired             expiredLeases     // wakes the masters that lacked a lease
+	watch               watch             // the masters that wait for their rings
+	probes              *peers.Probes     // finds silent and slow mirrors
+	offers              offers            // tells masters of copies that wait to enter their views
+	recoveries          recoveries        // chooses which copy continues a queue that is down
+	suspects            *peers.Suspects   // the nodes whose mirrors have slowed or stalled a queue
+	lanes               lanes             // keeps urgent proposals apart from those of idle queues
+	clearanceWaits      clearances        // finds out when a promoted master may act
+	usage               usage             // sums the masters' footprints, for quotas
+	arguments           arguments         // caches the queue arguments that were decoded last
+	backgroundProposals tasks.WorkQueue   // runs the copies' background proposals, a limited number at a time
+	closings            tasks.WorkQueue   // closes the stores of kept copies
+	access              copyaccess.Copies // lets visitors reach the copies
 	createdAt           time.Time
 
 	mu     rwlock.Mutex
@@ -64,7 +67,8 @@ func New(ctx context.Context, cfg Config) *Host {
 	h.cfg.MirrorLimits = cfg.MirrorLimits.WithDefaults()
 	h.scheduler = scheduler.New(&h.cfg.MirrorLimits)
 	h.watch.init()
-	h.probes.init(h)
+	h.initPeers()
+	h.initAccess()
 	h.lanes.init(ctx, cfg.Metadata, &h.tasks)
 	h.offers.host, h.offers.to = h, map[string]*offerList{}
 	h.clearanceWaits.host, h.clearanceWaits.asked = h, map[string]*leaseExpiryQuery{}
@@ -74,7 +78,7 @@ func New(ctx context.Context, cfg Config) *Host {
 	h.grants = newGrants(&h.cfg)
 	h.wakeTimers = tasks.NewSchedule(cfg.Clock.Time, func(c *queueCopy) { c.post(evWake{}) })
 	h.tasks.Go(func() { h.wakeTimers.Run(ctx) })
-	h.expired.host, h.recoveries.host, h.suspects.host = h, h, h
+	h.expired.host, h.recoveries.host = h, h
 	return h
 }
 
@@ -146,8 +150,8 @@ func (h *Host) NodeChanged(n *state.Node) {
 
 // NodeForgotten handles the removal of a node from the cluster.
 func (h *Host) NodeForgotten(name string) {
-	h.probes.forget(name)
-	h.suspects.forget(name)
+	h.probes.Forget(name)
+	h.suspects.Forget(name)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.nodes, name)
@@ -167,19 +171,29 @@ func (h *Host) nodesUp() []protocol.NodeID {
 	return up
 }
 
-// incarnationUp says whether the metadata count that incarnation as up.
-func (h *Host) incarnationUp(node string, incarnation uint64) bool {
+// currentlyUp returns the nodes that are up. The caller must not modify the slice.
+func (h *Host) currentlyUp() []protocol.NodeID {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	n := h.nodes[node]
+	return h.up
+}
+
+// node returns the record of a node, or nil if the cluster has no such node.
+func (h *Host) node(name string) *state.Node {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.nodes[name]
+}
+
+// incarnationUp says whether the metadata count that incarnation as up.
+func (h *Host) incarnationUp(node string, incarnation uint64) bool {
+	n := h.node(node)
 	return n != nil && n.Status.Up() && n.Incarnation == incarnation
 }
 
 // takesMasters says whether masters may be handed to a node.
 func (h *Host) takesMasters(node string) bool {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	n := h.nodes[node]
+	n := h.node(node)
 	return n != nil && n.Status == state.NodeRunning && !h.cfg.IsStopping(node, n.Incarnation)
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/mirror"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
@@ -35,7 +36,7 @@ func TestPlannedMove(t *testing.T) {
 				t.Errorf("a move from a to %s: %v", node, err)
 			}
 		}
-		if err := remote.Move(t.Context(), "b", uint64(q), brokertest.Self); err == nil || !strings.Contains(err.Error(), errNotMaster.Error()) {
+		if err := remote.Move(t.Context(), "b", uint64(q), brokertest.Self); err == nil || !strings.Contains(err.Error(), copyaccess.ErrNotMaster.Error()) {
 			t.Errorf("a move that a mirror is asked for: %v", err)
 		}
 		w.must(remote.Move(t.Context(), brokertest.Self, uint64(q), "b"))
@@ -197,7 +198,7 @@ func TestDeletedQueueLeavesNothing(t *testing.T) {
 		w.until("no copy is left", func() bool {
 			return len(a.host.all())+len(b.host.all())+len(a.store.IDs())+len(b.store.IDs()) == 0
 		})
-		if err := (Remote{Caller: a.links}).Move(t.Context(), brokertest.Self, uint64(q), "b"); err == nil || !strings.Contains(err.Error(), errNoCopy.Error()) {
+		if err := (Remote{Caller: a.links}).Move(t.Context(), brokertest.Self, uint64(q), "b"); err == nil || !strings.Contains(err.Error(), copyaccess.ErrNoCopy.Error()) {
 			t.Errorf("a move of a queue that is gone: %v", err)
 		}
 	})

@@ -3,7 +3,6 @@ package queuehost
 import (
 	"context"
 	"errors"
-	"hash/maphash"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/mirror"
@@ -308,29 +308,18 @@ func TestStoreIsBlankUntilItHasAMetaOrHasUsedAPosition(t *testing.T) {
 
 func TestOnlyASynchronisedCopyOfTheSessionsTellsWhomItMentions(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {
-		table := w.declareTable(state.SessionTable)
-		w.nodes[1].inCopy(table, func(c *queueCopy) {
-			for _, change := range []func(*state.Member){
-				func(m *state.Member) { m.Synchronised = false }, func(m *state.Member) { m.State = state.MemberJoining },
-			} {
-				own := slices.IndexFunc(c.q.Members, func(m state.Member) bool { return m.Node == "b" })
-				c.withRecord(func(q *state.Queue) { change(&q.Members[own]) }, func() {
-					_, err := c.mentions("client")
-					wantEqual(t, "error", err, errNoScan)
-				})
-			}
-			for _, step := range []struct {
-				age   time.Duration
-				views uint64
-				kept  bool
-			}{{scanKept, 0, true}, {scanKept + 1, 0, false}, {0, 1, false}} {
-				before := &scan{view: c.q.ViewVersion - step.views, began: time.Now().Add(-step.age), seed: maphash.MakeSeed()}
-				c.scan = before
-				_, err := c.mentions("client")
-				wantEqual(t, "error", err, nil)
-				wantEqual(t, "the earlier scan is extended", c.scan == before, step.kept)
-			}
-		})
+		table, b := w.declareTable(state.SessionTable), w.nodes[1]
+		for i, change := range []func(*state.Member){
+			func(m *state.Member) { m.Synchronised = false }, func(m *state.Member) { m.State = state.MemberJoining }, func(*state.Member) {},
+		} {
+			b.inCopy(table, func(c *queueCopy) {
+				c.q = new(*w.record(table))
+				c.q.Members = slices.Clone(c.q.Members)
+				change(&c.q.Members[slices.IndexFunc(c.q.Members, func(m state.Member) bool { return m.Node == "b" })])
+			})
+			_, err := copyaccess.MayMentionClient(t.Context(), b.links, "b", uint64(table), "client")
+			wantEqual(t, "it answers", err == nil, i == 2)
+		}
 	})
 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/mirror/snapshot"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
@@ -81,9 +80,7 @@ func (c *queueCopy) keep() {
 		c.host.forget(c)
 		return
 	}
-	if tap, tapped := c.store.(*snapshot.Tap); tapped {
-		tap.NoteDeletion()
-	}
+	c.store.NoteDeletion()
 	c.replica.End()
 	c.release()
 	h, log, store := c.host, c.log, c.store

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/broker/queues/mastership"
 	"warren/dataplane/mirror"
 	"warren/dataplane/queue/protocol"
@@ -85,14 +86,14 @@ func (l *leases) onGrantsCleared(a *leaseExpiryQuery) error {
 func (l *leases) admit(from protocol.NodeID) error {
 	c := l.c
 	if !c.isActingMaster() {
-		return c.wrap(errNotMaster)
+		return c.wrap(copyaccess.ErrNotMaster)
 	}
 	known := c.host.cfg.Leases
 	// A mirror is kept out for a while if it has held the queue up, or if its node's links are suspect. ReadmitNeeded lets a mirror of the
 	// first kind return early if the queue cannot spare it.
 	c.stall.ring.ReadmitNeeded(time.Now(), c.q)
 	propose, err := l.required.Admit(c.q, mastership.Candidate{
-		Node: from, KeptOut: c.stall.ring.IsKeptOut(time.Now(), from) || c.host.suspects.keepOut(c.q, from.Name),
+		Node: from, KeptOut: c.stall.ring.IsKeptOut(time.Now(), from) || c.host.suspects.KeepOut(c.q, from.Name),
 		Leased: known.Now() < known.HeldUntil(from.Name, from.Incarnation),
 	})
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/broker/queues/deadletter"
 	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
@@ -181,7 +182,7 @@ func (l letterQueues) Masters() (ids []backingqueue.ID) {
 func (l letterQueues) Sources(ctx context.Context, target backingqueue.ID) ([]backingqueue.OriginID, error) {
 	c := l.h.copy(target)
 	if c == nil {
-		return nil, errNoCopy
+		return nil, copyaccess.ErrNoCopy
 	}
 	return ask(ctx, c, func() ([]backingqueue.OriginID, error) {
 		sources := c.process.Sources()

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/link"
 	"warren/metadata/base/retry"
 )
@@ -68,12 +69,9 @@ func (h *Host) moveToSoundLinks() (stuck bool) {
 func (h *Host) nodesWithSoundLinks() (sound []string) {
 	ctx, cancel := context.WithTimeout(h.ctx, h.cfg.Peers.Timeout(callTimeout))
 	defer cancel()
-	h.mu.RLock()
-	up := h.up
-	h.mu.RUnlock()
 	var calls sync.WaitGroup
 	var noting sync.Mutex
-	for _, n := range up {
+	for _, n := range h.currentlyUp() {
 		if n.Name == h.cfg.Self.Name || !h.takesMasters(n.Name) {
 			continue
 		}
@@ -95,7 +93,7 @@ func (h *Host) nodesWithSoundLinks() (sound []string) {
 func (s Server) soundLinks(ctx context.Context, from link.PeerID, _ []byte) ([]byte, error) {
 	h := s.Host()
 	if h == nil {
-		return nil, errNoCopy
+		return nil, copyaccess.ErrNoCopy
 	}
 	return link.Marshal(h.cfg.LinksHealthyWithout != nil && h.cfg.LinksHealthyWithout(ctx, from.Node))
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/broker/queues/mastership"
 	"warren/dataplane/mirror"
 	"warren/metadata/base/retry"
@@ -85,7 +86,7 @@ func (m *moves) to(node string) error {
 	case m.handover.to != "", c.replica != nil && c.replica.Role() == mirror.Ending:
 		return errMoving
 	case !c.isActingMaster():
-		return errNotMaster
+		return copyaccess.ErrNotMaster
 	}
 	if _, err := mastership.MoveTarget(c.q, node); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/link"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/base/retry"
@@ -163,7 +164,7 @@ func (s Server) offers(ctx context.Context, from link.PeerID, body []byte) ([]by
 	}
 	h := s.Host()
 	if h == nil {
-		return nil, errNoCopy
+		return nil, copyaccess.ErrNoCopy
 	}
 	node, done, posted := protocol.NodeID{Name: from.Node, Incarnation: from.Incarnation}, make(chan struct{}, len(ids)), 0
 	for _, id := range ids {

@@ -177,6 +177,7 @@ func TestWhoTakesMasters(t *testing.T) {
 			t.Errorf("%+v", step)
 		}
 	}
+	h.initPeers()
 	h.NodeForgotten("b")
 	if h.takesMasters("b") {
 		t.Error("a node that was forgotten takes masters")

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,7 +13,6 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/base/memory"
-	"warren/dataplane/broker/queues/mastership"
 	"warren/dataplane/broker/queues/queuehost/internal/scheduler"
 	"warren/dataplane/gm"
 	"warren/dataplane/link"
@@ -37,7 +35,7 @@ func wantEqual[T any](t *testing.T, what string, got, want T) {
 // loneCopy returns the closed copy of a queue with the master a and the mirror b, on a host of node a that runs nothing.
 func loneCopy() *queueCopy {
 	h := &Host{createdAt: time.Now(), cfg: Config{Self: protocol.NodeID{Name: "a", Incarnation: 1}, Log: slog.New(slog.DiscardHandler)}}
-	h.probes.init(h)
+	h.initPeers()
 	h.watch.used, h.watch.unused = map[*queueCopy]struct{}{}, map[*queueCopy]struct{}{}
 	q := &state.Queue{ID: 1, Master: "a", Members: []state.Member{
 		{Node: "a", Incarnation: 1, JoinIndex: 1, State: state.MemberUp, Synchronised: true},
@@ -106,10 +104,9 @@ func TestOnlyQuarantinedMessagesThatTheQueueMayLackAreAnnounced(t *testing.T) {
 
 func TestIncarnationIsUpOnlyWhileItsNodeRunsIt(t *testing.T) {
 	h := loneCopy().host
-	h.nodes = map[string]*state.Node{"b": {Incarnation: 2, Status: state.NodeRunning, Zone: "east"}, "c": {Incarnation: 2, Status: state.NodeDown}}
+	h.nodes = map[string]*state.Node{"b": {Incarnation: 2, Status: state.NodeRunning}, "c": {Incarnation: 2, Status: state.NodeDown}}
 	got := []bool{h.incarnationUp("b", 2), h.incarnationUp("b", 1), h.incarnationUp("c", 2), h.incarnationUp("d", 2)}
 	wantEqual(t, "up", got, []bool{true, false, false, false})
-	wantEqual(t, "zones", []string{h.zoneOf("b"), h.zoneOf("d")}, []string{"east", ""})
 }
 
 func TestCopyIsOutdatedIfItJoinedBeforeTheNodeRanOnAnotherStore(t *testing.T) {
@@ -160,71 +157,6 @@ func TestCrowdOfUnusedMastersIsListedOnlyOnRequest(t *testing.T) {
 	w.set(&queueCopy{}, watchedUnused)
 	wantList(false, 0, true)
 	wantList(true, crowdedRings+1, true)
-}
-
-// recordedPeers keeps the probes and echoes that a host sends, and reports a given amount of traffic.
-type recordedPeers struct {
-	Peers
-	probes map[string][]probe
-	echo   mastership.Echo
-	sent   uint64
-}
-
-func (p *recordedPeers) Send(node string, kind link.FrameKind, parts ...[]byte) error {
-	if kind == FrameEcho {
-		p.echo = mastership.Echo{}
-		return link.Unmarshal(parts[0], &p.echo)
-	}
-	var one probe
-	err := link.Unmarshal(parts[0], &one)
-	p.probes[node] = append(p.probes[node], one)
-	return err
-}
-
-func (p *recordedPeers) Traffic() (sent, received uint64) { return p.sent, 0 }
-func (p *recordedPeers) Received(string) uint64           { return 0 }
-
-func recordPeers(h *Host) *recordedPeers {
-	p := &recordedPeers{probes: map[string][]probe{}}
-	h.cfg.Peers = p
-	return p
-}
-
-func TestOnlyTheMirrorsOfAMasterThatHasWaitedAreProbed(t *testing.T) {
-	const began = time.Second
-	c := loneCopy()
-	peers := recordPeers(c.host)
-	many := slices.Repeat([]*queueCopy{c}, maxNamed+1)
-	c.host.probes.tick(began, 0, many)
-	c.stall.since.Store(int64(began))
-	c.host.probes.tick(began+suspectAfter-1, 0, many)
-	wantEqual(t, "nodes that are probed early", len(peers.probes), 0)
-	c.host.probes.tick(began+suspectAfter, 0, many)
-	wantEqual(t, "probes", peers.probes, map[string][]probe{"b": {{Sent: began + suspectAfter, Waiting: slices.Repeat([]uint64{1}, maxNamed)}}})
-}
-
-func TestEchoTellsOfTheProbesTransferAndOfKnownNodes(t *testing.T) {
-	inWorld(t, 2, func(t *testing.T, w *world) {
-		h := loneCopy().host
-		h.cfg.Store, h.nodes = w.nodes[0].store, map[string]*state.Node{"a": {}, "c": {}}
-		peers := recordPeers(h)
-		h.probes.answer("b", probe{Lead: true})
-		time.Sleep(time.Millisecond)
-		h.probes.answer("b", probe{Padding: make([]byte, 10), About: []string{"a", "c", "unknown"}})
-		wantEqual(t, "padding", peers.echo.Padding, 10)
-		wantEqual(t, "time of the transfer", peers.echo.Transfer, time.Millisecond)
-		wantEqual(t, "silences", peers.echo.Silences, map[string]time.Duration{"c": 0})
-		h.probes.answer("b", probe{})
-		wantEqual(t, "time of the transfer without padding", peers.echo.Transfer, 0)
-
-		h.probes.sampling["b"], h.probes.sent, h.probes.sentAt, peers.sent = 4*time.Second, 100, 3*time.Second, 400
-		h.probes.sample(4*time.Second - 1)
-		wantEqual(t, "rate of sending within a second", h.probes.sendRate, 0)
-		h.probes.sample(4 * time.Second)
-		wantEqual(t, "rate of sending", h.probes.sendRate, 300)
-		h.probes.sample(4*time.Second + 1)
-		wantEqual(t, "nodes that are still sampled", len(h.probes.sampling), 0)
-	})
 }
 
 func TestSynchronisationMessageIsPutTogetherFromItsFrames(t *testing.T) {

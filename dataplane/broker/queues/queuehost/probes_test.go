@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/queues/mastership"
+	"warren/dataplane/broker/queues/queuehost/internal/peers"
 	"warren/dataplane/link"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
@@ -57,7 +58,7 @@ func (p troubledPeers) Received(node string) uint64 {
 }
 
 func (p troubledPeers) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
-	if method == callRates && p.narrow.Load() {
+	if method == peers.CallRates && p.narrow.Load() {
 		return link.Marshal(map[string]float64{})
 	}
 	return p.Peers.Call(ctx, node, method, body)
@@ -111,7 +112,7 @@ func TestSilentMirrorIsLeftOutUntilItsLinksCarryTheLoad(t *testing.T) {
 		}
 		w.wantLeftOut(q, mastership.CauseSilent)
 		tr.narrow.Store(false)
-		time.Sleep(3 * capacityAge)
+		time.Sleep(15 * time.Second)
 		w.wantLeftOut(q, "")
 	})
 }
@@ -177,14 +178,14 @@ func TestMirrorIsLeftOutWhileItsLinksLosePackets(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		w.wantLeftOut(q, mastership.CauseLossy)
 		tr.lossy.Store(false)
-		time.Sleep(3 * capacityAge)
+		time.Sleep(15 * time.Second)
 		w.wantLeftOut(q, "")
 	})
 }
 
 func TestNodeMeasuresItsLinksToTheOthers(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
-		rates, err := link.Ask[map[string]float64](t.Context(), w.nodes[0].links, "b", callRates, nil)
+		rates, err := link.Ask[map[string]float64](t.Context(), w.nodes[0].links, "b", peers.CallRates, nil)
 		w.must(err)
 		if got := slices.Sorted(maps.Keys(rates)); !slices.Equal(got, []string{"c", w.nodes[0].id.Name}) || rates["c"] <= 0 {
 			t.Errorf("b has measured %v", rates)
@@ -209,26 +210,4 @@ func TestMirrorWhoseLeaseIsMissingIsDroppedAfterItsTimeout(t *testing.T) {
 			t.Errorf("the synchronised mirrors are %v", synchronised)
 		}
 	})
-}
-
-// The quiet nodes are those of all queues on this node, in any order.
-func TestSilentMirrorIsLeftOutWhateverOtherNodesAreQuiet(t *testing.T) {
-	var tr troubles
-	judgedByTheTest := func(c *Config) { c.ReplaceLeader = nil }
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		a := w.nodes[0]
-		w.SetPolicy("^q$", patientlyMirrored)
-		q := w.declare(a, "q")
-		w.synced(q, 3)
-		defer w.nodes[2].disk.hang()()
-		tr.silent.Store(true)
-		a.publish(q, "1")
-		time.Sleep(300 * time.Millisecond)
-		w.wantLeftOut(q, "")
-		a.host.probes.mu.Lock()
-		a.host.probes.judgeSilence(a.host.uptime(), a.host.copy(q), []string{"no member", "b", "c"})
-		a.host.probes.mu.Unlock()
-		time.Sleep(100 * time.Millisecond)
-		w.wantLeftOut(q, mastership.CauseSilent)
-	}, tr.configure, judgedByTheTest)
 }

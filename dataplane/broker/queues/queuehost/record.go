@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/broker/queues/mastership"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/mirror"
+	"warren/dataplane/mirror/snapshot"
 	"warren/dataplane/queue"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
@@ -234,7 +235,7 @@ func (c *queueCopy) open() error {
 	// The messages may be intact, but the state that says where they belong is not, nor is the record of earlier losses.
 	recovery = backingqueue.Recovery{Found: true, Damaged: true, MayHaveLostMore: true, Lost: uint64(c.store.Stats().Messages)}
 	c.log.Error("this node's copy of the queue cannot be read; it is set aside, and begins empty", "messages", recovery.Lost, "error", err)
-	if c.store, err = (env{c}).SetAside(mirror.Quarantine{Why: "its state cannot be read: " + err.Error()}); err != nil {
+	if _, err = (env{c}).SetAside(mirror.Quarantine{Why: "its state cannot be read: " + err.Error()}); err != nil {
 		return err
 	}
 	c.replica, err = c.newReplica(recovery)
@@ -277,7 +278,7 @@ func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 	c.unwritten = vouches && c.q.Durable && !recovery.Damaged && isBlankStore(opened) && c.host.cfg.Store.CompleteSince(since) &&
 		!c.host.cfg.Store.WasSetAside(c.id) && !c.outdated() && !mayBeGivenUp
 	recovery.Found = recovery.Found && !c.unwritten
-	c.store, c.found = c.withBackupTap(opened), recovery.Found
+	c.store, c.found = snapshot.NewTap(opened, func() bool { return c.replica != nil && c.replica.IsComplete() }), recovery.Found
 	recovery.Found = recovery.Found || c.unwritten
 	return recovery, nil
 }

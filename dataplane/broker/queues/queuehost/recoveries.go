@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/broker/queues/mastership"
 	"warren/dataplane/link"
 	"warren/metadata/base/retry"
@@ -156,7 +157,7 @@ func (s Server) candidates(_ context.Context, _ link.PeerID, body []byte) ([]byt
 	}
 	h := s.Host()
 	if h == nil {
-		return nil, errNoCopy
+		return nil, copyaccess.ErrNoCopy
 	}
 	own := map[uint64]mastership.Candidacy{}
 	h.recoveries.mu.Lock()

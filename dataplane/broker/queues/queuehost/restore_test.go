@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/message"
 	"warren/dataplane/mirror/snapshot"
 	"warren/dataplane/storage/backingqueue"
@@ -16,14 +17,17 @@ import (
 // patientlyMirrored is a policy under which a mirror whose disk hangs stays in the view.
 const patientlyMirrored = `{"ha-mode":"all","ha-sync-mode":"automatic","ha-mirror-timeout":3600000}`
 
+// A step of a restore waits for at most restoreWait, and has up to restoreSteps writes of restoreStep bytes in flight.
+const restoreWait, restoreSteps, restoreStep = 2 * time.Second, 2, 512 << 10
+
 // backups serves the backups and restores of a node that has no resource alarm.
-func (n *node) backups() Backups {
-	return Backups{Host: n.host, Sessions: &snapshot.Sessions{}, Blocked: func() bool { return false }}
+func (n *node) backups() copyaccess.Backups {
+	return copyaccess.Backups{Copies: n.host.Copies(), Sessions: &snapshot.Sessions{}, Blocked: func() bool { return false }}
 }
 
 // restoreRun plays the tool that restores one queue.
 type restoreRun struct {
-	Backups
+	copyaccess.Backups
 	w       *world
 	queue   backingqueue.ID
 	session uint64
@@ -216,12 +220,12 @@ func TestBadRequestsOfARestoreChangeNothing(t *testing.T) {
 		}
 		atMirror := &restoreRun{w.nodes[1].backups(), w, q, 7}
 		for _, request := range []snapshot.RestoreRequest{{Step: snapshot.StepStatus}, {Step: snapshot.StepBegin}, {Step: snapshot.StepEnd}, blockOf(1, "one")} {
-			if _, err := atMirror.try(request); !errors.Is(err, errNotMaster) {
+			if _, err := atMirror.try(request); !errors.Is(err, copyaccess.ErrNotMaster) {
 				t.Errorf("%s at a mirror: %v", request.Step, err)
 			}
 		}
 		run.queue = 999
-		if _, err := run.try(blockOf(1, "one")); !errors.Is(err, errNoCopy) {
+		if _, err := run.try(blockOf(1, "one")); !errors.Is(err, copyaccess.ErrNoCopy) {
 			t.Errorf("a queue that does not exist: %v", err)
 		}
 		w.wantBodies(q)
@@ -270,7 +274,7 @@ func TestRestoreWaitsDuringAnAlarm(t *testing.T) {
 		run.step(snapshot.StepBegin)
 		alarm.Store(true)
 		began := time.Now()
-		wantProgress(t, "during the alarm", run.send(blockOf(1, "one")), snapshot.Progress{Begun: true, Waiting: waitingForAlarm})
+		wantProgress(t, "during the alarm", run.send(blockOf(1, "one")), snapshot.Progress{Begun: true, Waiting: "a memory or disk alarm blocks publishers"})
 		if waited := time.Since(began); waited < restoreWait || waited > restoreWait*5/4 {
 			t.Errorf("the tool was told of the alarm after %v", waited)
 		}
@@ -290,7 +294,7 @@ func TestRestoreKeepsPaceWithTheSlowestCopy(t *testing.T) {
 		const underWay = 2 * restoreSteps
 		block := blockOf(1, slices.Repeat([]string{strings.Repeat("x", restoreStep/2)}, underWay+1)...)
 		heal := w.nodes[1].disk.hang()
-		waiting := snapshot.Progress{Begun: true, Number: underWay, Messages: underWay, Waiting: waitingForCopies}
+		waiting := snapshot.Progress{Begun: true, Number: underWay, Messages: underWay, Waiting: "a copy of the queue is slow or has no room"}
 		wantProgress(t, "write while a disk hangs", run.send(block), waiting)
 		wantProgress(t, "settle while a disk hangs", run.step(snapshot.StepSettle), waiting)
 		heal()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/broker/queues/deadletter"
 	"warren/dataplane/link"
 	"warren/dataplane/queue/protocol"
@@ -38,11 +39,9 @@ func (s Server) Register() {
 		index, _ := binary.Uvarint(body)
 		return nil, waitGrantsClear(ctx, s.Leases, index)
 	})
-	s.Links.HandleFrame(FrameProbe, probeFrame(s, (*probes).answer))
-	s.Links.HandleFrame(FrameEcho, probeFrame(s, (*probes).receiveEcho))
+	s.registerPeers()
 	s.Links.HandleCall(callOffers, s.offers)
 	s.Links.HandleCall(callCandidates, s.candidates)
-	s.Links.HandleCall(callRates, s.rates)
 	s.Links.HandleCall(callSoundLinks, s.soundLinks)
 	s.Links.HandleCall(callQueues, s.figures)
 	s.Links.HandleCall(callLetters, s.letters)
@@ -51,11 +50,14 @@ func (s Server) Register() {
 	s.Links.HandleCall(callPeek, link.TypedHandler(s.peek))
 	s.Links.HandleCall(callSearch, link.TypedHandler(s.search))
 	s.Links.HandleCall(callSettle, link.TypedHandler(s.settle))
-	s.Links.HandleCall(callLookup, link.TypedHandler(s.lookup))
-	s.Links.HandleCall(callMentions, link.TypedHandler(s.mentions))
 	s.Links.HandleCall(callUsage, link.TypedHandler(s.usage))
 	s.Links.HandleCall(callHoldings, s.holdings)
-	s.registerStreams()
+	copyaccess.Register(s.Links.HandleCall, func() *copyaccess.Copies {
+		if h := s.Host(); h != nil {
+			return h.Copies()
+		}
+		return nil
+	})
 	// The answer is how many messages the copy stores, or -1 if its replica is not open.
 	s.Links.HandleCall(callHolds, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		return answer(ctx, s, body, func(c *queueCopy) (int, error) {
@@ -83,7 +85,7 @@ func (s Server) copy(id uint64) (*queueCopy, error) {
 			return c, nil
 		}
 	}
-	return nil, errNoCopy
+	return nil, copyaccess.ErrNoCopy
 }
 
 // answer runs f in the actor of the copy whose queue ID the body holds, and encodes the result.
@@ -130,7 +132,7 @@ func (s Server) sync(ctx context.Context, _ link.PeerID, body []byte) ([]byte, e
 	}
 	a, err := ask(ctx, c, func() (a SyncAnswer, err error) {
 		if !c.isActingMaster() {
-			return a, errNotMaster
+			return a, copyaccess.ErrNotMaster
 		}
 		switch r.Verb {
 		case SyncBegin:

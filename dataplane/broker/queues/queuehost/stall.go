@@ -190,7 +190,7 @@ func (s *stall) checkLeases(timeout time.Duration) {
 func (s *stall) checkPace() error {
 	c := s.c
 	for _, m := range c.q.Members {
-		if m.State == state.MemberUp && c.host.suspects.isSpareAndLossy(c.q, m.Node) {
+		if m.State == state.MemberUp && c.host.suspects.IsSpareAndLossy(c.q, m.Node) {
 			return s.leaveOut(m, mastership.CauseLossy)
 		}
 	}
@@ -201,7 +201,7 @@ func (s *stall) checkPace() error {
 	if !held || s.watchLevel != watchedUsed || !c.host.mayDropSlowMirrors() {
 		return nil
 	}
-	if m, cause := c.host.probes.slowMirror(c.q, load, lasting); cause != "" {
+	if m, cause := c.host.probes.SlowMirror(c.q, load, lasting); cause != "" {
 		return s.leaveOut(m, cause)
 	}
 	return nil
@@ -215,7 +215,7 @@ func (s *stall) leaveOut(m state.Member, cause mastership.Cause) error {
 	if !c.isActingMaster() || now.State != state.MemberUp || now.JoinIndex != m.JoinIndex || !c.q.CanSpare(m.Node) || s.leaving.Swap(true) {
 		return nil
 	}
-	c.host.suspects.add(m.Node)
+	c.host.suspects.Add(m.Node)
 	pause := s.ring.LeaveOut(time.Now(), protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation}, m.JoinIndex, cause)
 	c.log.Warn("mirror holds up the queue; leaving it out", "peer", m.Node, "reason", string(cause), "epoch", c.q.Epoch,
 		"view", c.q.ViewVersion, "back_in", pause)
@@ -238,7 +238,7 @@ func (s *stall) leftOut() (causes map[string]string) {
 			continue
 		}
 		cause := s.ring.Cause(protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation})
-		if s.c.host.suspects.isSpareAndLossy(s.c.q, m.Node) {
+		if s.c.host.suspects.IsSpareAndLossy(s.c.q, m.Node) {
 			cause = mastership.CauseLossy
 		}
 		if cause == "" {
@@ -294,7 +294,7 @@ func (s *stall) judge(members []state.Member, reports []mastership.Report) error
 // the queue can spare the mirror.
 func (s *stall) drop(m state.Member) {
 	c := s.c
-	c.host.suspects.add(m.Node)
+	c.host.suspects.Add(m.Node)
 	pause := s.ring.KeepOut(time.Now(), protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation}, m.JoinIndex)
 	c.log.Warn("mirror holds up the queue; taking it out of the view", "peer", m.Node, "epoch", c.q.Epoch,
 		"view", c.q.ViewVersion, "synchronised", m.Synchronised, "back_in", pause)

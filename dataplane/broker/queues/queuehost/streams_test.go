@@ -9,11 +9,15 @@ import (
 	"time"
 
 	"warren/dataplane/base/memory"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/door"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
 )
+
+// A reader without a copy polls at least every pollLast, and a new consumer waits startWait for earlier messages to become safe.
+const pollLast, startWait = 100 * time.Millisecond, time.Second
 
 // declareStream makes the stream s with its master on the first node, and waits until all its copies are synchronised.
 func (w *world) declareStream(copies int) backingqueue.ID {
@@ -24,9 +28,9 @@ func (w *world) declareStream(copies int) backingqueue.ID {
 }
 
 // readStream attaches a consumer of a stream to a node.
-func (n *node) readStream(id backingqueue.ID, start stream.Start) *StreamReader {
+func (n *node) readStream(id backingqueue.ID, start stream.Start) *copyaccess.StreamReader {
 	n.w.t.Helper()
-	r, err := n.host.ReadStream(n.w.t.Context(), uint64(id), start, nil)
+	r, err := n.host.Copies().ReadStream(n.w.t.Context(), uint64(id), start, nil)
 	n.w.must(err)
 	n.w.t.Cleanup(r.Close)
 	return r
@@ -35,7 +39,7 @@ func (n *node) readStream(id backingqueue.ID, start stream.Start) *StreamReader 
 var fromTheBeginning = stream.Start{Kind: stream.AtOffset}
 
 // wantRecords reads a stream for a second, and fails unless the reader gets these messages.
-func (w *world) wantRecords(r *StreamReader, want ...string) {
+func (w *world) wantRecords(r *copyaccess.StreamReader, want ...string) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Second)
 	defer cancel()
@@ -61,7 +65,7 @@ func TestStreamIsReadFromItsStartOnEveryNode(t *testing.T) {
 		s := w.declareStream(2)
 		w.fill(a, s, 3)
 		type consumer struct {
-			reader *StreamReader
+			reader *copyaccess.StreamReader
 			want   []string
 		}
 		var consumers []consumer
@@ -148,11 +152,11 @@ func TestReaderOfAStreamOutlivesTheMasterButNotTheStream(t *testing.T) {
 		w.store(c, s, "after")
 		w.wantRecords(r, "after")
 		time.AfterFunc(time.Second, func() { w.Must(&state.DeleteQueue{Vhost: "/", Name: "s"}) })
-		if _, err := r.Read(t.Context(), 1); !errors.Is(err, errStreamGone) {
+		if _, err := r.Read(t.Context(), 1); !errors.Is(err, copyaccess.ErrStreamGone) {
 			t.Errorf("the reader of a deleted stream: %v", err)
 		}
 		began := time.Now()
-		if _, err := c.host.ReadStream(t.Context(), uint64(s), stream.Start{}, nil); !errors.Is(err, errStreamGone) || time.Since(began) > 0 {
+		if _, err := c.host.Copies().ReadStream(t.Context(), uint64(s), stream.Start{}, nil); !errors.Is(err, copyaccess.ErrStreamGone) || time.Since(began) > 0 {
 			t.Errorf("a new consumer of a deleted stream, after %v: %v", time.Since(began), err)
 		}
 	})
@@ -167,7 +171,7 @@ func TestReaderOfAStreamReadsAheadOnlyWithRoomInMemory(t *testing.T) {
 			w.fill(w.nodes[0], s, 5)
 			large := strings.Repeat("x", memory.MaxSmallBody+1)
 			w.store(w.nodes[0], s, large)
-			read := func(r *StreamReader, want int) {
+			read := func(r *copyaccess.StreamReader, want int) {
 				t.Helper()
 				if records, err := r.Read(t.Context(), 2); err != nil || len(records) != want {
 					t.Errorf("node %d: %d messages, want %d: %v", at, len(records), want, err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/declare/mqtttable"
+	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
@@ -31,9 +32,9 @@ func (w *world) changeRow(table backingqueue.ID, kind queue.Change, client, row 
 	w.storeMessage(w.nodes[0], table, m)
 }
 
-func (n *node) lookUp(table backingqueue.ID, r LookupRequest) (LookupAnswer, error) {
+func (n *node) lookUp(table backingqueue.ID, r copyaccess.LookupRequest) (copyaccess.LookupAnswer, error) {
 	r.Queue = uint64(table)
-	return Remote{Caller: n.links}.Lookup(n.w.t.Context(), n.id.Name, r)
+	return copyaccess.Lookup(n.w.t.Context(), n.links, n.id.Name, r)
 }
 
 func retainedLimits(messages, bytes int64) func(*Config) {
@@ -47,7 +48,7 @@ func TestLookupOfRetainedMessages(t *testing.T) {
 		for _, key := range []string{"hall.light", "hall.heat", "yard.light"} {
 			w.storeMessage(a, table, message.Message{RoutingKey: key, Body: []byte("on")})
 		}
-		for request, want := range map[LookupRequest][]string{
+		for request, want := range map[copyaccess.LookupRequest][]string{
 			{}:                                {"hall.heat=on", "hall.light=on", "yard.light=on"},
 			{Prefix: "hall."}:                 {"hall.heat=on", "hall.light=on"},
 			{From: "hall.l"}:                  {"hall.light=on", "yard.light=on"},
@@ -67,12 +68,12 @@ func TestLookupOfRetainedMessages(t *testing.T) {
 				t.Errorf("%+v: rows %q, leased: %t", request, got, answer.Leased)
 			}
 		}
-		if _, err := b.lookUp(table, LookupRequest{}); err == nil {
+		if _, err := b.lookUp(table, copyaccess.LookupRequest{}); err == nil {
 			t.Error("a mirror answers")
 		}
 		a.lease(b, false)
 		time.Sleep(2 * time.Second)
-		if answer, _ := a.lookUp(table, LookupRequest{}); answer.Leased {
+		if answer, _ := a.lookUp(table, copyaccess.LookupRequest{}); answer.Leased {
 			t.Error("a master without its lease vouches for its answer")
 		}
 	}, retainedLimits(10, 1<<20))
@@ -89,7 +90,7 @@ func TestRetainedMessagesAreLimited(t *testing.T) {
 				w.must(err)
 			})
 			time.Sleep(time.Second)
-			if answer, err := a.lookUp(table, LookupRequest{}); err != nil || len(answer.Rows) != 1 {
+			if answer, err := a.lookUp(table, copyaccess.LookupRequest{}); err != nil || len(answer.Rows) != 1 {
 				t.Errorf("beyond the limit of %s, the table has %d rows: %v", name, len(answer.Rows), err)
 			}
 		}, limits)
@@ -101,7 +102,7 @@ func TestHeldRowsAreReadOnlyOnRequest(t *testing.T) {
 		table := w.declareTable(state.SessionTable)
 		w.changeRow(table, queue.Hold, "lamp", "will")
 		for held, want := range map[bool]string{false: "", true: "will"} {
-			answer, err := w.nodes[0].lookUp(table, LookupRequest{Held: held})
+			answer, err := w.nodes[0].lookUp(table, copyaccess.LookupRequest{Held: held})
 			if err != nil || len(answer.Rows) != 1 || string(answer.Rows[0].Body) != want {
 				t.Errorf("with held messages: %t: %+v, %v", held, answer, err)
 			}
@@ -113,7 +114,7 @@ func TestSynchronisedMirrorKnowsWhichClientsHaveRows(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {
 		table := w.declareTable(state.SessionTable)
 		mentions := func(client string) (bool, error) {
-			return Remote{Caller: w.nodes[0].links}.MayMentionClient(t.Context(), "b", uint64(table), client)
+			return copyaccess.MayMentionClient(t.Context(), w.nodes[0].links, "b", uint64(table), client)
 		}
 		want := func(client string, want bool) {
 			t.Helper()
@@ -127,7 +128,7 @@ func TestSynchronisedMirrorKnowsWhichClientsHaveRows(t *testing.T) {
 		w.changeRow(table, queue.Put, "door", "row")
 		want("door", true)
 		w.changeRow(table, queue.Delete, "lamp", "row")
-		time.Sleep(scanKept + time.Second)
+		time.Sleep(6 * time.Second)
 		want("lamp", false)
 		want("door", true)
 

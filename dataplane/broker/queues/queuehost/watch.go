@@ -138,7 +138,7 @@ func (h *Host) watchWhileWaiting() {
 		if empty {
 			return
 		}
-		h.probes.tick(now, now-last-mastership.ProbeInterval, used) // the second argument is how late this tick is
+		h.probe(now, now-last-mastership.ProbeInterval, used) // the second argument is how late this tick is
 		last = now
 		if now-lastCheckAt < watchInterval-mastership.ProbeInterval/2 { // half a tick's tolerance
 			continue

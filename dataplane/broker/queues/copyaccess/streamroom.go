@@ -1,4 +1,4 @@
-package queuehost
+package copyaccess
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package queuehost
+package copyaccess
 
 import (
 	"context"
@@ -6,45 +6,33 @@ import (
 	"fmt"
 	"slices"
 
+	"warren/dataplane/mirror"
 	"warren/dataplane/mirror/snapshot"
-	"warren/dataplane/storage/backingqueue"
 )
 
-var (
-	errIncomplete = errors.New("this node's copy of the queue is not synchronised")
-	errBehind     = errors.New("this node's copy of the queue has not reached these positions")
-)
+// ErrBehind means that a backup has asked a mirror for messages that are still on their way to it.
+var ErrBehind = errors.New("this node's copy of the queue has not reached these positions")
 
 // Backups serves backups and restores from this node's copies of queues (docs/design/backup.md). A backup runs while clients go on using
 // the queues. So the backup's session watches each copy through a snapshot.Tap, a wrapper of the copy's store that keeps the messages which
 // the queue removes before the backup has read them. The backup tool calls Survey to learn what the copies hold, Mark to fix where each
-// copy ends, and Read to fetch the messages in blocks. A large block travels in several pieces. Each copy is accessed through its actor,
-// the event loop that owns the copy's state.
+// copy ends, and Read to fetch the messages in blocks. A large block travels in several pieces.
 type Backups struct {
-	Host     *Host
+	Copies   *Copies
 	Sessions *snapshot.Sessions
 	// Blocked reports whether a resource alarm blocks publishers.
 	Blocked func() bool
 }
 
-// withBackupTap wraps the store of a copy, so that backups can watch it.
-func (c *queueCopy) withBackupTap(q backingqueue.Queue) backingqueue.Queue {
-	return snapshot.NewTap(q, func() bool { return c.replica != nil && c.replica.IsComplete() })
-}
-
-// askCompleteCopy runs f in the actor of the copy that t names. It fails unless that copy holds the whole queue, and is still the same
+// visitComplete runs f in the actor of the copy that t names. It fails unless that copy holds the whole queue, and is still the same
 // member of the view as when the backup chose it.
-func askCompleteCopy[T any](ctx context.Context, h *Host, t snapshot.Target, f func(*queueCopy, *snapshot.Tap) (T, error)) (none T, _ error) {
-	c := h.copy(backingqueue.ID(t.Queue))
-	if c == nil {
-		return none, errNoCopy
-	}
-	return ask(ctx, c, func() (T, error) {
-		tap, ok := c.store.(*snapshot.Tap)
-		if !ok || c.replica == nil || c.replica.Self().JoinIndex != t.JoinIndex || !c.replica.IsComplete() {
-			return none, errIncomplete
+func visitComplete[T any](ctx context.Context, cs *Copies, t snapshot.Target, f func(*mirror.Replica, *snapshot.Tap) (T, error)) (T, error) {
+	return visit(ctx, cs, t.Queue, func(c Copy) (none T, _ error) {
+		replica := c.Replica()
+		if replica == nil || replica.Self().JoinIndex != t.JoinIndex || !replica.IsComplete() {
+			return none, ErrIncomplete
 		}
-		return f(c, tap)
+		return f(replica, c.Tap())
 	})
 }
 
@@ -55,13 +43,13 @@ func (b Backups) Survey(ctx context.Context, r snapshot.SurveyRequest) (all []sn
 		return nil, fmt.Errorf("request for %d queues exceeds the limit of %d", len(r.Targets), snapshot.MaxTargets)
 	}
 	for _, t := range r.Targets {
-		s, err := askCompleteCopy(ctx, b.Host, t, func(c *queueCopy, tap *snapshot.Tap) (snapshot.Survey, error) {
+		s, err := visitComplete(ctx, b.Copies, t, func(replica *mirror.Replica, tap *snapshot.Tap) (snapshot.Survey, error) {
 			if r.Watch {
 				if err := b.Sessions.Watch(r.Session, tap, t); err != nil {
 					return snapshot.Survey{}, err
 				}
 			}
-			return snapshot.TakeSurvey(c.replica)
+			return snapshot.TakeSurvey(replica)
 		})
 		s.Queue = t.Queue
 		if err != nil {
@@ -79,7 +67,7 @@ func (b Backups) Mark(ctx context.Context, r snapshot.MarkRequest) (all []snapsh
 		return nil, fmt.Errorf("request for %d queues exceeds the limit of %d", len(r.Targets), snapshot.MaxTargets)
 	}
 	for _, t := range r.Targets {
-		m, err := askCompleteCopy(ctx, b.Host, t, func(_ *queueCopy, tap *snapshot.Tap) (snapshot.Mark, error) {
+		m, err := visitComplete(ctx, b.Copies, t, func(_ *mirror.Replica, tap *snapshot.Tap) (snapshot.Mark, error) {
 			next, err := b.Sessions.Mark(r.Session, t.Queue, tap)
 			return snapshot.Mark{Next: next, Messages: new(uint64(tap.Stats().Messages))}, err
 		})
@@ -119,14 +107,14 @@ func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapsh
 // collect reads one block of messages from a complete copy, and notes the losses among the positions. It fails if the copy has not
 // reached the last position.
 func (b Backups) collect(ctx context.Context, r snapshot.ReadRequest) (snapshot.Block, error) {
-	return askCompleteCopy(ctx, b.Host, r.Target, func(c *queueCopy, tap *snapshot.Tap) (snapshot.Block, error) {
+	return visitComplete(ctx, b.Copies, r.Target, func(replica *mirror.Replica, tap *snapshot.Tap) (snapshot.Block, error) {
 		if r.Positions.Last() >= tap.Stats().NextSeq {
-			return snapshot.Block{}, errBehind
+			return snapshot.Block{}, ErrBehind
 		}
 		cursor := tap.Cursor() // A separate cursor leaves the consumers' read-ahead buffer alone.
 		defer cursor.Release()
-		found, err := snapshot.Collect(b.Sessions.Getter(r.Session, r.Target.Queue, cursor), snapshot.EpochsOf(c.replica), r.Positions)
-		found.NoteLosses(r.Positions, snapshot.LossesOf(c.replica))
+		found, err := snapshot.Collect(b.Sessions.Getter(r.Session, r.Target.Queue, cursor), snapshot.EpochsOf(replica), r.Positions)
+		found.NoteLosses(r.Positions, snapshot.LossesOf(replica))
 		return found, err
 	})
 }

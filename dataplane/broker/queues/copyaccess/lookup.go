@@ -1,4 +1,4 @@
-package queuehost
+package copyaccess
 
 import (
 	"bytes"
@@ -6,19 +6,16 @@ import (
 	"strings"
 
 	"warren/dataplane/exchange"
+	"warren/dataplane/link"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
 	"warren/metadata/base/clock"
-	"warren/metadata/state"
 )
 
 // This file lets any node read the rows of an MQTT table from the table's master, for package mqttsession. A row is a message with a key. A
 // held row, such as a will, stays in the table until it is released, and is then published to its target queues.
 
 const callLookup = "table.lookup"
-
-// maxSessionRows is the most rows in one virtual host's table of MQTT sessions.
-const maxSessionRows = 2_000_000
 
 // LookupRequest asks for the rows of a table whose keys begin with Prefix, from the key From on. A table is an internal queue with keyed
 // rows, which holds MQTT's sessions or retained messages.
@@ -72,26 +69,21 @@ func (r *Row) Message() message.Message {
 }
 
 // Lookup reads rows of a table whose master is on a node.
-func (r Remote) Lookup(ctx context.Context, node string, q LookupRequest) (a LookupAnswer, err error) {
-	err = r.ask(ctx, node, callLookup, &q, &a)
-	return a, err
+func Lookup(ctx context.Context, peers link.Caller, node string, r LookupRequest) (LookupAnswer, error) {
+	return askPlain[LookupAnswer](ctx, peers, node, callLookup, &r)
 }
 
 // lookup answers callLookup, and says whether the master held its leases when it read the rows.
-func (s Server) lookup(ctx context.Context, r LookupRequest) (LookupAnswer, error) {
-	c, err := s.copy(r.Queue)
-	if err != nil {
-		return LookupAnswer{}, err
-	}
-	return ask(ctx, c, func() (LookupAnswer, error) {
-		a, err := lookup(c.process, r)
-		a.Leased = c.isActingMaster() && c.leases.held()
+func (cs *Copies) lookup(ctx context.Context, r LookupRequest) (LookupAnswer, error) {
+	return visit(ctx, cs, r.Queue, func(c Copy) (LookupAnswer, error) {
+		a, err := readPage(c.Process(), r)
+		a.Leased = c.IsActingMaster() && c.HoldsLeases()
 		return a, err
 	})
 }
 
-// lookup reads one page of a table's rows. It is called by the actor, and copies all bytes, since the answer outlives the event.
-func lookup(p *queue.Process, r LookupRequest) (LookupAnswer, error) {
+// readPage reads one page of a table's rows. It is called by the actor, and copies all bytes, since the answer outlives the event.
+func readPage(p *queue.Process, r LookupRequest) (LookupAnswer, error) {
 	page, err := p.Lookup(queue.Query{Prefix: r.Prefix, From: r.From, MaxBytes: r.MaxBytes, Match: func(key string, held bool) (bool, bool) {
 		// The first result selects the row, and the second says whether its message is wanted too.
 		return strings.Contains(key, r.Part) && (r.Pattern == "" || exchange.Matches(r.Pattern, key)), r.Held || !held
@@ -109,24 +101,4 @@ func lookup(p *queue.Process, r LookupRequest) (LookupAnswer, error) {
 		a.Rows = append(a.Rows, row)
 	}
 	return a, err
-}
-
-// limitTable gives a table the limits of this node's configuration.
-func (h *Host) limitTable(name string, s *queue.Settings) {
-	if name != state.RetainedTable {
-		s.MaxLength = queue.Limit{Set: true, Value: maxSessionRows}
-		// Respite is the time after an interruption of service in which the table releases no row by its timer, and so sends no delayed
-		// will.
-		s.Respite = h.cfg.WillGrace.Milliseconds()
-		return
-	}
-	s.MaxLength = queue.Limit{Set: true, Value: h.cfg.RetainedLimit}
-	s.MaxBytes = queue.Limit{Set: true, Value: h.cfg.RetainedBytes}
-}
-
-// noteTableService tells the process of a table whether clients can use the table, which they can while the master holds its leases.
-func (c *queueCopy) noteTableService(leased bool) {
-	if c.q.IsTable() {
-		c.process.NoteService(leased)
-	}
 }

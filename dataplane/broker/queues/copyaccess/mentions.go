@@ -1,4 +1,4 @@
-package queuehost
+package copyaccess
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/broker/declare/mqtttable"
 	"warren/dataplane/link"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 
@@ -45,33 +46,36 @@ type scan struct {
 var errNoScan = errors.New("this copy of the table is not a synchronised mirror, or is too large to be read")
 
 // MayMentionClient asks a mirror of the table of sessions whether any of its changes may be about a client.
-func (r Remote) MayMentionClient(ctx context.Context, node string, table uint64, clientID string) (bool, error) {
-	return link.Ask[bool](ctx, r.Caller, node, callMentions, mentionRequest{table, clientID})
+func MayMentionClient(ctx context.Context, peers link.Caller, node string, table uint64, clientID string) (bool, error) {
+	return link.Ask[bool](ctx, peers, node, callMentions, mentionRequest{table, clientID})
 }
 
 // mentions answers callMentions.
-func (s Server) mentions(ctx context.Context, r mentionRequest) (bool, error) {
-	c, err := s.copy(r.Queue)
-	if err != nil {
-		return false, err
-	}
-	return ask(ctx, c, func() (bool, error) { return c.mentions(r.ClientID) })
+func (cs *Copies) mentions(ctx context.Context, r mentionRequest) (bool, error) {
+	return visit(ctx, cs, r.Queue, func(c Copy) (bool, error) {
+		own, _ := c.Record().Member(cs.Self)
+		replica := c.Replica()
+		isSynchronised := own.State == state.MemberUp && own.Synchronised && replica != nil && replica.Synchronised()
+		if !isSynchronised || replica.Store().Stats().Messages > maxScanned {
+			return false, errNoScan
+		}
+		return c.Notes().scanOf(c.Record().ViewVersion).mentions(replica.Store(), r.ClientID)
+	})
 }
 
-// mentions reports whether this synchronised copy of the table of sessions may have a row of the client. It reads the messages
-// that it has not scanned yet, and keeps the hashes of their clients. So true may be wrong, but false is certain.
-func (c *queueCopy) mentions(clientID string) (bool, error) {
-	own, _ := c.q.Member(c.host.cfg.Self.Name)
-	if c.replica == nil || own.State != state.MemberUp || !own.Synchronised || !c.replica.Synchronised() ||
-		c.store.Stats().Messages > maxScanned {
-		return false, errNoScan
+// scanOf returns the scan to extend, which is a new one if the last is too old or belongs to another view.
+func (n *Notes) scanOf(view uint64) *scan {
+	if n.scan == nil || n.scan.view != view || time.Since(n.scan.began) > scanKept {
+		n.scan = &scan{view: view, began: time.Now(), seed: maphash.MakeSeed(), clients: map[uint64]struct{}{}}
 	}
-	if c.scan == nil || c.scan.view != c.q.ViewVersion || time.Since(c.scan.began) > scanKept {
-		c.scan = &scan{view: c.q.ViewVersion, began: time.Now(), seed: maphash.MakeSeed(), clients: map[uint64]struct{}{}}
-	}
-	s := c.scan
-	for seq, more := c.store.Next(s.next); more; seq, more = c.store.Next(s.next) {
-		e, _, err := c.store.Get(seq)
+	return n.scan
+}
+
+// mentions reports whether a synchronised copy of the table of sessions may have a row of the client. It reads the messages that it has
+// not scanned yet, and keeps the hashes of their clients. So true may be wrong, but false is certain.
+func (s *scan) mentions(table backingqueue.Queue, clientID string) (bool, error) {
+	for seq, more := table.Next(s.next); more; seq, more = table.Next(s.next) {
+		e, _, err := table.Get(seq)
 		if err != nil {
 			return false, fmt.Errorf("read the table of sessions: %w", err)
 		}

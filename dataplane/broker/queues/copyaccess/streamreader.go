@@ -1,4 +1,4 @@
-package queuehost
+package copyaccess
 
 import (
 	"context"
@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/stream"
 	"warren/metadata/base/retry"
-	"warren/metadata/state"
 )
 
 const (
@@ -19,18 +17,20 @@ const (
 	// startWait is how long a new consumer waits for the messages that were published before it came to become safe, which means readable
 	// for consumers. After that it starts anyway, and receives those messages too.
 	startWait = time.Second
-	// startTimeout is how long a new consumer waits for an answer from the master.
-	startTimeout = 30 * time.Second
+	// startTimeout is how long a new consumer waits for an answer from the master, and startCallTimeout bounds each of its calls.
+	startTimeout     = 30 * time.Second
+	startCallTimeout = 2 * time.Second
 	// readTimeout bounds one call for a batch, which may be one very large message.
 	readTimeout = time.Minute
 )
 
-var errStreamGone = errors.New("the stream has been deleted")
+// ErrStreamGone ends the reading of a stream that has been deleted.
+var ErrStreamGone = errors.New("the stream has been deleted")
 
 // StreamReader reads a stream for one consumer. It reads from this node's copy while that is complete, and otherwise from the master. It is
 // for one caller at a time.
 type StreamReader struct {
-	host        *Host
+	copies      *Copies
 	queue       uint64
 	filter      *stream.Filter
 	awaitCopies bool // see stream.AwaitCopies
@@ -41,14 +41,14 @@ type StreamReader struct {
 }
 
 // ReadStream returns a reader that is positioned where the consumer starts.
-func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start, filter *stream.Filter) (*StreamReader, error) {
-	r := &StreamReader{host: h, queue: queue, filter: filter, awaitCopies: start.AwaitCopies}
-	r.room.pools, r.room.who = &h.cfg.Pools, "consumers of streams"
+func (cs *Copies) ReadStream(ctx context.Context, queue uint64, start stream.Start, filter *stream.Filter) (*StreamReader, error) {
+	r := &StreamReader{copies: cs, queue: queue, filter: filter, awaitCopies: start.AwaitCopies}
+	r.room.pools, r.room.who = cs.Pools, "consumers of streams"
 	if start.Kind == stream.AtOffset {
 		r.position = stream.Position(start.Value)
 		return r, nil
 	}
-	ctx, cancel := h.cfg.Stalls.WithTimeout(ctx, startTimeout)
+	ctx, cancel := cs.Stalls.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	r.start = &startRequest{Queue: queue, Start: start}
 	began := time.Now()
@@ -58,7 +58,7 @@ func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start,
 		if err == nil && (r.start == nil || overdue) { // A new master without a majority knows no safe position yet. Read then asks again.
 			return r, nil
 		}
-		if errors.Is(err, errStreamGone) || !backoff.Wait(ctx) {
+		if errors.Is(err, ErrStreamGone) || !backoff.Wait(ctx) {
 			return nil, fmt.Errorf("find where a consumer of a stream starts: %w", errors.Join(err, ctx.Err()))
 		}
 	}
@@ -67,8 +67,8 @@ func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start,
 // findStart asks the master once where the consumer starts, and sets the position if the answer is final. An answer is final when all
 // messages that were published before the consumer came are safe or, if the start is overdue, when the master knows any safe position.
 func (r *StreamReader) findStart(ctx context.Context, overdue bool) error {
-	var a startAnswer
-	if err := r.askMaster(ctx, callTimeout, callStreamStart, r.start, &a); err != nil {
+	a, err := askMaster[startAnswer](ctx, r, startCallTimeout, callStreamStart, r.start)
+	if err != nil {
 		return err
 	}
 	r.start.End = a.End
@@ -101,7 +101,7 @@ func (r *StreamReader) read(ctx context.Context, wanted int, wait bool) ([]strea
 		b, changed, err := r.fetch(ctx, limit)
 		r.room.keep(&b)
 		switch {
-		case errors.Is(err, errStreamGone):
+		case errors.Is(err, ErrStreamGone):
 			return nil, err
 		case err == nil && b.Next > r.position:
 			backoff.Reset()
@@ -151,32 +151,27 @@ func (r *StreamReader) fetch(ctx context.Context, limit stream.Limit) (b stream.
 		}
 	}
 	r.setView(logView{})
-	if c := r.host.copy(backingqueue.ID(r.queue)); c != nil {
-		if v, err := c.openLogView(ctx, r.position, r.awaitCopies); err == nil {
-			if v.from >= v.safe {
-				return stream.Batch{}, v.changed, nil
-			}
-			if b, err = stream.Read(v.cursor, v.from, v.safe, r.filter, limit); err == nil {
-				r.setView(v)
-				return b, nil, nil
-			}
+	if v, err := r.copies.openLogView(ctx, r.queue, r.position, r.awaitCopies); err == nil {
+		if v.from >= v.safe {
+			return stream.Batch{}, v.changed, nil
+		}
+		if b, err = stream.Read(v.cursor, v.from, v.safe, r.filter, limit); err == nil {
+			r.setView(v)
+			return b, nil, nil
 		}
 	}
-	b = stream.Batch{}
 	request := readRequest{r.queue, r.position, r.filter, r.awaitCopies, new(limit)}
-	err = r.askMaster(ctx, readTimeout, callStreamRead, &request, &b)
+	b, err = askMaster[stream.Batch](ctx, r, readTimeout, callStreamRead, &request)
 	return b, nil, err
 }
 
-// askMaster calls a method at the node of the stream's present master. It returns errStreamGone if the stream has been deleted.
-func (r *StreamReader) askMaster(ctx context.Context, timeout time.Duration, method string, question, answer any) error {
-	var q *state.Queue
-	var exists bool
-	r.host.cfg.Metadata.View(func(s *state.State) { q, exists = s.QueueByID(r.queue) })
+// askMaster calls a method at the node of the stream's present master. It returns ErrStreamGone if the stream has been deleted.
+func askMaster[A any](ctx context.Context, r *StreamReader, timeout time.Duration, method string, question any) (none A, _ error) {
+	q, exists := r.copies.Record(r.queue)
 	if !exists {
-		return errStreamGone
+		return none, ErrStreamGone
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return Remote{Caller: r.host.cfg.Peers}.ask(ctx, q.Master, method, question, answer)
+	return askPlain[A](ctx, r.copies.Peers, q.Master, method, question)
 }

@@ -1,16 +1,11 @@
-package queuehost
+package copyaccess
 
 import (
 	"context"
-	"fmt"
 	"math"
 
-	"github.com/vmihailenco/msgpack/v5"
-
-	"warren/dataplane/link"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/stream"
-	"warren/metadata/state"
 )
 
 // This file serves the readers of streams (streamreader.go). Unlike a queue's consumer, a reader fetches its messages itself: from the copy
@@ -48,16 +43,6 @@ type readRequest struct {
 	Limit *stream.Limit `msgpack:"l,omitempty"`
 }
 
-// StreamCopy is the state of one copy of a stream. The copy holds the positions from First up to End, and may be read up to Safe, both
-// exclusive.
-type StreamCopy struct {
-	First uint64 `msgpack:"f"`
-	End   uint64 `msgpack:"e"`
-	Safe  uint64 `msgpack:"s"`
-	// Files is how many files on disk hold its messages, apart from the node's journal, which has the newest.
-	Files int `msgpack:"n"`
-}
-
 // logView lets a goroutine other than the copy's actor read a complete copy, from the position from up to safe, exclusive. So disk reads
 // delay no publisher and no other reader.
 type logView struct {
@@ -69,63 +54,39 @@ type logView struct {
 // openLogView returns a view in which a reader can go on from a position, skipping what retention has removed. Only the actor can tell
 // such a gap from messages that the disk has lost. It fails if the copy is incomplete, or if the reader must wait at a lost
 // message.
-func (c *queueCopy) openLogView(ctx context.Context, from uint64, awaitCopies bool) (logView, error) {
-	return ask(ctx, c, func() (v logView, _ error) {
-		if c.replica == nil {
-			return v, errIncomplete
+func (cs *Copies) openLogView(ctx context.Context, queue, from uint64, awaitCopies bool) (logView, error) {
+	return visit(ctx, cs, queue, func(c Copy) (v logView, _ error) {
+		if c.Replica() == nil {
+			return v, ErrIncomplete
 		}
-		v.cursor, v.from = c.replica.Store().Cursor(), from
-		v.safe, v.changed = c.replica.SafePosition()
+		v.cursor, v.from = c.Replica().Store().Cursor(), from
+		v.safe, v.changed = c.Replica().SafePosition()
 		if next, held := v.cursor.Next(from); held && next < v.safe {
 			v.from = next
 		} else {
 			v.safe = min(v.safe, from) // nothing can be read yet, so the view is empty
 		}
 		// This check comes last, because another reader may meet damage at any time and leave a gap.
-		if !c.replica.IsComplete() || !c.readerMaySkip(from, v.from, awaitCopies) {
-			return logView{}, errIncomplete
+		if !c.Replica().IsComplete() || !c.ReaderMaySkip(from, v.from, awaitCopies) {
+			return logView{}, ErrIncomplete
 		}
 		return v, nil
 	})
 }
 
-func (s Server) registerStreams() {
-	handle(s, callStreamStart, s.streamStart)
-	handle(s, callStreamRead, s.streamRead)
-}
-
-// handle registers a call whose request and answer are msgpack.
-func handle[Request, Answer any](s Server, method string, f func(context.Context, Request) (Answer, error)) {
-	s.Links.HandleCall(method, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
-		var r Request
-		if err := link.Unmarshal(body, &r); err != nil {
-			return nil, fmt.Errorf("read a request of %s: %w", method, err)
-		}
-		a, err := f(ctx, r)
-		if err != nil {
-			return nil, err
-		}
-		return msgpack.Marshal(&a)
-	})
-}
-
 // streamStart answers callStreamStart at the master: it finds the position at which a new consumer starts, among the safe messages
 // that were there when the consumer came.
-func (s Server) streamStart(ctx context.Context, r startRequest) (a startAnswer, err error) {
-	c, err := s.copy(r.Queue)
-	if err != nil {
-		return a, err
-	}
+func (cs *Copies) streamStart(ctx context.Context, r startRequest) (a startAnswer, err error) {
 	type master struct {
 		startAnswer
 		cursor backingqueue.Cursor
 	}
-	m, err := ask(ctx, c, func() (master, error) {
-		if !c.isActingMaster() {
-			return master{}, errNotMaster
+	m, err := visit(ctx, cs, r.Queue, func(c Copy) (master, error) {
+		if !c.IsActingMaster() {
+			return master{}, ErrNotMaster
 		}
-		store := c.replica.Store()
-		return master{startAnswer{End: max(store.Stats().NextSeq, 1), Safe: c.process.SafeEnd()}, store.Cursor()}, nil
+		store := c.Replica().Store()
+		return master{startAnswer{End: max(store.Stats().NextSeq, 1), Safe: c.Process().SafeEnd()}, store.Cursor()}, nil
 	})
 	a = m.startAnswer
 	if r.End != 0 {
@@ -135,18 +96,14 @@ func (s Server) streamStart(ctx context.Context, r startRequest) (a startAnswer,
 		return a, err
 	}
 	defer m.cursor.Release()
-	a.Position, err = r.Start.Find(m.cursor, min(a.End, a.Safe), c.host.cfg.Clock.Time(), c.calendar())
+	a.Position, err = r.Start.Find(m.cursor, min(a.End, a.Safe), cs.Clock.Time(), cs.Clock.Calendar().OfQueue(r.Queue))
 	return a, err
 }
 
 // streamRead answers callStreamRead with one batch. It does not wait for messages, since waiting readers would use up the link's
 // handlers.
-func (s Server) streamRead(ctx context.Context, r readRequest) (stream.Batch, error) {
-	c, err := s.copy(r.Queue)
-	if err != nil {
-		return stream.Batch{}, err
-	}
-	v, err := c.openLogView(ctx, r.From, r.AwaitCopies)
+func (cs *Copies) streamRead(ctx context.Context, r readRequest) (stream.Batch, error) {
+	v, err := cs.openLogView(ctx, r.Queue, r.From, r.AwaitCopies)
 	if err != nil {
 		return stream.Batch{}, err
 	}
@@ -156,15 +113,4 @@ func (s Server) streamRead(ctx context.Context, r readRequest) (stream.Batch, er
 		limit = *r.Limit
 	}
 	return stream.Read(v.cursor, v.from, v.safe, r.Filter, limit)
-}
-
-// streamCopy returns the state of this copy, or nil unless it is an open copy of a stream. It is called by the actor.
-func (c *queueCopy) streamCopy() *StreamCopy {
-	if c.replica == nil || c.q.Type != state.Stream {
-		return nil
-	}
-	store := c.replica.Store()
-	stats := store.Stats()
-	safe, _ := c.replica.SafePosition()
-	return &StreamCopy{First: max(stats.FirstSeq, 1), End: max(stats.NextSeq, 1), Safe: max(safe, 1), Files: store.Files()}
 }

@@ -1,4 +1,4 @@
-package queuehost
+package copyaccess
 
 import (
 	"context"
@@ -36,44 +36,58 @@ const (
 // restoreCall is one request of the tool that restores a backup, as the queue's master handles it.
 type restoreCall struct {
 	Backups
-	c      *queueCopy
+	queue  uint64
 	origin backingqueue.OriginID
 }
 
-// restore returns the queue process's side of this restore. It may be called only in the copy's actor.
-func (re restoreCall) restore() queue.Restore { return re.c.process.Restore(re.origin) }
+// restoringMaster is the acting master during one visit of a restoreCall.
+type restoringMaster struct {
+	Copy
+	restore queue.Restore      // the queue process's side of the restore
+	state   queue.RestoreState // as of the start of the visit
+}
+
+// atMaster runs f in the actor of the queue's acting master.
+func (re restoreCall) atMaster(ctx context.Context, f func(restoringMaster) (snapshot.Progress, error)) (snapshot.Progress, error) {
+	return visit(ctx, re.Copies, re.queue, func(c Copy) (none snapshot.Progress, err error) {
+		if !c.IsActingMaster() {
+			return none, ErrNotMaster
+		}
+		m := restoringMaster{Copy: c, restore: c.Process().Restore(re.origin)}
+		if m.state, err = m.restore.State(); err != nil {
+			return none, err
+		}
+		return f(m)
+	})
+}
 
 // Restore carries out one step of a restore on a queue whose master is here.
 func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapshot.Progress, error) {
-	c := b.Host.copy(backingqueue.ID(r.Queue))
-	if c == nil {
-		return snapshot.Progress{}, errNoCopy
-	}
-	re := restoreCall{b, c, queue.RestoreOrigin(r.Session, r.Source)}
+	re := restoreCall{b, r.Queue, queue.RestoreOrigin(r.Session, r.Source)}
 	switch r.Step {
 	case snapshot.StepStatus:
 		return re.inspect(ctx)
 	case snapshot.StepBegin, snapshot.StepAppend, snapshot.StepReplace:
-		return re.settle(ctx, func(s queue.RestoreState) error {
+		return re.settle(ctx, func(m restoringMaster) error {
 			// A restore that has begun is not begun again, and StepBegin begins only in an empty queue.
-			if s.Begun || r.Step == snapshot.StepBegin && s.Messages > 0 {
+			if m.state.Begun || r.Step == snapshot.StepBegin && m.state.Messages > 0 {
 				return nil
 			}
-			// restoreTurn grows whenever a restore of the queue begins or ends. With IfTurnUnchanged, nothing begins if another restore has done so
-			// since the tool saw Turn.
-			if r.IfTurnUnchanged && c.restoreTurn != 0 && c.restoreTurn != r.Turn { // A turn of 0 means a new master, which has seen no restore yet.
+			// restoreTurn grows whenever a restore of the queue begins or ends. With IfTurnUnchanged, nothing begins if another restore has
+			// done so since the tool saw Turn. A turn of 0 means a new master, which has seen no restore yet.
+			if turn := m.Notes().restoreTurn; r.IfTurnUnchanged && turn != 0 && turn != r.Turn {
 				return nil
 			}
-			return re.begin(r.Step == snapshot.StepReplace, r.Hold)
+			return re.begin(m, r.Step == snapshot.StepReplace, r.Hold)
 		})
 	case snapshot.StepWrite:
 		return re.write(ctx, r)
 	case snapshot.StepSettle:
-		return re.settle(ctx, func(queue.RestoreState) error { return nil })
+		return re.settle(ctx, func(restoringMaster) error { return nil })
 	case snapshot.StepRewind:
-		return re.settle(ctx, func(queue.RestoreState) error { return re.restore().Rewind(r.Hold) })
+		return re.settle(ctx, func(m restoringMaster) error { return m.restore.Rewind(r.Hold) })
 	case snapshot.StepForward:
-		return re.settle(ctx, func(queue.RestoreState) error { return re.restore().ReleaseLetters(r.Unfinished) })
+		return re.settle(ctx, func(m restoringMaster) error { return m.restore.ReleaseLetters(r.Unfinished) })
 	case snapshot.StepCount, snapshot.StepEnd:
 		return re.count(ctx, r.Step == snapshot.StepEnd)
 	}
@@ -82,33 +96,25 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 
 // begin begins the restore in the queue. With purge it first removes the queue's messages, and with hold it delays the dead letters of
 // the restored messages. The tool refuses to purge a protected queue; the master cannot, since the restore itself may have protected it.
-func (re restoreCall) begin(purge, hold bool) error {
-	c := re.c
-	c.restoreTurn++
-	before := c.process.Counters().Discards.Purged
-	err := re.restore().Begin(purge, hold)
-	c.host.cfg.Removals.Record(removals.Removal{
-		Kind: removals.Purged, VHost: c.q.Vhost, Queue: c.q.Name, By: removals.Restore,
-		Count: removals.Count{Messages: c.process.Counters().Discards.Purged - before},
+func (re restoreCall) begin(m restoringMaster, purge, hold bool) error {
+	m.Notes().restoreTurn++
+	before := m.Process().Counters().Discards.Purged
+	err := m.restore.Begin(purge, hold)
+	re.Copies.Removals.Record(removals.Removal{
+		Kind: removals.Purged, VHost: m.Record().Vhost, Queue: m.Record().Name, By: removals.Restore,
+		Count: removals.Count{Messages: m.Process().Counters().Discards.Purged - before},
 	})
 	return err
 }
 
 // inspect returns the progress with what a tool needs for its plan. It only reads, so a synchronisation does not stop it.
 func (re restoreCall) inspect(ctx context.Context) (snapshot.Progress, error) {
-	return ask(ctx, re.c, func() (snapshot.Progress, error) {
-		if !re.c.isActingMaster() {
-			return snapshot.Progress{}, errNotMaster
-		}
-		s, err := re.restore().State()
-		if err != nil {
-			return snapshot.Progress{}, err
-		}
-		stats := re.c.replica.Store().Stats()
-		others, _ := re.restore().Locate()
+	return re.atMaster(ctx, func(m restoringMaster) (snapshot.Progress, error) {
+		stats := m.Replica().Store().Stats()
+		others, _ := m.restore.Locate()
 		return snapshot.Progress{
-			Begun: s.Begun, Number: s.Number, Messages: s.Messages, Others: others, Bytes: stats.Bytes,
-			Next: stats.NextSeq, Turn: re.c.restoreTurn, Account: snapshot.RestoreCounts(re.restore().Count()),
+			Begun: m.state.Begun, Number: m.state.Number, Messages: m.state.Messages, Others: others, Bytes: stats.Bytes,
+			Next: stats.NextSeq, Turn: m.Notes().restoreTurn, Account: snapshot.RestoreCounts(m.restore.Count()),
 		}, nil
 	})
 }
@@ -118,12 +124,12 @@ func (re restoreCall) count(ctx context.Context, end bool) (snapshot.Progress, e
 	var begun bool
 	var account queue.RestoreCounts
 	var newest uint64
-	p, err := re.change(ctx, func(s queue.RestoreState) error {
-		begun, account = s.Begun, re.restore().Count()
-		_, newest = re.restore().Locate()
+	p, err := re.change(ctx, func(m restoringMaster) error {
+		begun, account = m.state.Begun, m.restore.Count()
+		_, newest = m.restore.Locate()
 		if end {
-			re.c.restoreTurn++
-			return re.restore().End()
+			m.Notes().restoreTurn++
+			return m.restore.End()
 		}
 		return nil
 	})
@@ -135,26 +141,21 @@ func (re restoreCall) count(ctx context.Context, end bool) (snapshot.Progress, e
 
 // tooFewCopies reports whether the restore has to wait for more synchronised copies, as a confirm would. It does not wait for copies that
 // the queue cannot get. The tool then reports that queue, and the backup still has its messages.
-func (re restoreCall) tooFewCopies(s queue.RestoreState) bool {
-	return s.TooFewCopies && !re.c.q.LacksMembers()
+func (m restoringMaster) tooFewCopies() bool {
+	return m.state.TooFewCopies && !m.Record().LacksMembers()
 }
 
 // change runs f in the master's actor, and returns the progress after it. During a blocking synchronisation it does not run f, and
 // says so in Waiting. A failure of the store reaches the copy with the next Flush of its process.
-func (re restoreCall) change(ctx context.Context, f func(queue.RestoreState) error) (snapshot.Progress, error) {
-	return ask(ctx, re.c, func() (snapshot.Progress, error) {
-		if !re.c.isActingMaster() {
-			return snapshot.Progress{}, errNotMaster
-		}
-		s, err := re.restore().State()
-		if err == nil && re.c.replica.Blocked() {
+func (re restoreCall) change(ctx context.Context, f func(restoringMaster) error) (snapshot.Progress, error) {
+	return re.atMaster(ctx, func(m restoringMaster) (snapshot.Progress, error) {
+		s := m.state
+		if m.Replica().Blocked() {
 			return snapshot.Progress{Begun: s.Begun, Number: s.Number, Messages: s.Messages, Waiting: "the queue is being synchronised"}, nil
 		}
+		err := f(m)
 		if err == nil {
-			err = f(s)
-		}
-		if err == nil {
-			s, err = re.restore().State()
+			s, err = m.restore.State()
 		}
 		return snapshot.Progress{Begun: s.Begun, Number: s.Number, Messages: s.Messages}, err
 	})
@@ -162,16 +163,16 @@ func (re restoreCall) change(ctx context.Context, f func(queue.RestoreState) err
 
 // settle is change, after which it waits up to restoreWait until all copies have the result on disk. With too few synchronised
 // copies it changes nothing. Waiting then says what the tool must wait for before it repeats the step.
-func (re restoreCall) settle(ctx context.Context, f func(queue.RestoreState) error) (snapshot.Progress, error) {
+func (re restoreCall) settle(ctx context.Context, f func(restoringMaster) error) (snapshot.Progress, error) {
 	var barrier queue.Barrier
 	short := false
-	p, err := re.change(ctx, func(s queue.RestoreState) error {
-		short = re.tooFewCopies(s)
+	p, err := re.change(ctx, func(m restoringMaster) error {
+		short = m.tooFewCopies()
 		if short {
 			return nil
 		}
-		err := f(s)
-		barrier = re.c.process.Barrier()
+		err := f(m)
+		barrier = m.Process().Barrier()
 		return err
 	})
 	if err == nil && short {
@@ -181,7 +182,7 @@ func (re restoreCall) settle(ctx context.Context, f func(queue.RestoreState) err
 		return p, err
 	}
 	passed, err := poll(ctx, func() (bool, error) {
-		return ask(ctx, re.c, func() (bool, error) { return re.c.process.Passed(barrier) })
+		return visit(ctx, re.Copies, re.queue, func(c Copy) (bool, error) { return c.Process().Passed(barrier) })
 	})
 	if !passed {
 		p.Waiting = waitingForCopies
@@ -218,23 +219,23 @@ func (re restoreCall) write(ctx context.Context, r snapshot.RestoreRequest) (p s
 	done, err := poll(ctx, func() (_ bool, err error) {
 		held := re.Blocked()
 		blocked = held
-		p, err = re.change(ctx, func(s queue.RestoreState) error {
-			next := max(s.Number+1, r.First)
-			short = re.tooFewCopies(s)
-			if held || short || !s.Begun || s.Number < r.After || next >= end {
+		p, err = re.change(ctx, func(m restoringMaster) error {
+			next := max(m.state.Number+1, r.First)
+			short = m.tooFewCopies()
+			if held || short || !m.state.Begun || m.state.Number < r.After || next >= end {
 				return nil
 			}
 			rest := messages[next-r.First:]
 			// With NoEviction, no message from another source may be pushed out by the length limit. With ExceedLimit, the queue keeps the
 			// restored messages although they exceed that limit.
 			if r.NoEviction {
-				rest = rest[:re.restore().RoomFor(rest)]
+				rest = rest[:m.restore.RoomFor(rest)]
 			}
-			full, keepsRoom = len(rest) == 0, re.c.process.RoomReserved() > 0
+			full, keepsRoom = len(rest) == 0, m.Process().RoomReserved() > 0
 			if r.ExceedLimit && !full {
-				re.restore().Exempt()
+				m.restore.Exempt()
 			}
-			return re.take(next, rest)
+			return m.take(next, rest)
 		})
 		if err != nil {
 			return false, err
@@ -262,22 +263,22 @@ func (re restoreCall) write(ctx context.Context, r snapshot.RestoreRequest) (p s
 
 // take appends messages in steps of about restoreStep bytes, while fewer than restoreSteps are in flight to the disks. The caller offers
 // the rest again. The limit exists because a full ring would make each commit of the journals so long that other queues' confirms suffer.
-func (re restoreCall) take(first uint64, messages []queue.RestoreMessage) error {
-	c := re.c
-	c.restoreBarriers = slices.DeleteFunc(c.restoreBarriers, func(b queue.Barrier) bool {
-		passed, err := c.process.Passed(b)
+func (m restoringMaster) take(first uint64, messages []queue.RestoreMessage) error {
+	notes := m.Notes()
+	notes.restoreBarriers = slices.DeleteFunc(notes.restoreBarriers, func(b queue.Barrier) bool {
+		passed, err := m.Process().Passed(b)
 		return passed || err != nil // an error means a barrier of an earlier term
 	})
-	for len(messages) > 0 && len(c.restoreBarriers) < restoreSteps {
+	for len(messages) > 0 && len(notes.restoreBarriers) < restoreSteps {
 		n := 0
 		for bytes := 0; n < len(messages) && bytes < restoreStep; n++ {
 			bytes += len(messages[n].Message.Body) + len(messages[n].Message.Properties)
 		}
-		taken, err := re.restore().Append(first, messages[:n])
+		taken, err := m.restore.Append(first, messages[:n])
 		if err != nil || taken == 0 {
 			return err
 		}
-		c.restoreBarriers = append(c.restoreBarriers, c.process.Barrier())
+		notes.restoreBarriers = append(notes.restoreBarriers, m.Process().Barrier())
 		first, messages = first+uint64(taken), messages[taken:]
 	}
 	return nil

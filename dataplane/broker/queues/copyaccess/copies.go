@@ -76,8 +76,8 @@ func visit[T any](ctx context.Context, cs *Copies, queue uint64, f func(Copy) (T
 func Register(handleCall func(method string, h link.CallHandler), current func() *Copies) {
 	handleCall(callLookup, link.TypedHandler(withCopies(current, (*Copies).lookup)))
 	handleCall(callMentions, link.TypedHandler(withCopies(current, (*Copies).mentions)))
-	handleCall(callStreamStart, plainHandler(withCopies(current, (*Copies).streamStart)))
-	handleCall(callStreamRead, plainHandler(withCopies(current, (*Copies).streamRead)))
+	handleCall(callStreamStart, link.TypedHandler(withCopies(current, (*Copies).streamStart)))
+	handleCall(callStreamRead, link.TypedHandler(withCopies(current, (*Copies).streamRead)))
 }
 
 // withCopies binds a method to the Copies that are current at each call.

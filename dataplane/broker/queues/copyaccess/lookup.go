@@ -70,7 +70,7 @@ func (r *Row) Message() message.Message {
 
 // Lookup reads rows of a table whose master is on a node.
 func Lookup(ctx context.Context, peers link.Caller, node string, r LookupRequest) (LookupAnswer, error) {
-	return askPlain[LookupAnswer](ctx, peers, node, callLookup, &r)
+	return link.Ask[LookupAnswer](ctx, peers, node, callLookup, &r)
 }
 
 // lookup answers callLookup, and says whether the master held its leases when it read the rows.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"warren/dataplane/link"
 	"warren/dataplane/stream"
 	"warren/metadata/base/retry"
 )
@@ -173,5 +174,5 @@ func askMaster[A any](ctx context.Context, r *StreamReader, timeout time.Duratio
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return askPlain[A](ctx, r.copies.Peers, q.Master, method, question)
+	return link.Ask[A](ctx, r.copies.Peers, q.Master, method, question)
 }

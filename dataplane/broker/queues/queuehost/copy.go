@@ -112,6 +112,7 @@ type queueCopy struct {
 	second       *secondCopy        // nil until a confirm has waited for a mirror
 	predecessor  mirror.Predecessor // the master of the epoch before
 	visitorNotes copyaccess.Notes
+	agenda       agenda
 
 	damage    damage    // retrieves messages that the disk has lost
 	defects   defects   // counts violations of the protocols

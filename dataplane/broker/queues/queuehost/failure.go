@@ -21,14 +21,12 @@ const (
 )
 
 // failure handles a copy of a queue that cannot be read or written, or has met an impossible state. The copy closes its store and leaves
-// the queue's view (the copies that are up), so that an intact copy is master. It then rejoins like any mirror, and is sent the messages
+// the queue's view, so that an intact copy is master. It then rejoins like any mirror, and is sent the messages
 // that it lacks. Other queues are not affected. A queue's only copy is simply opened again.
 type failure struct {
 	c     *queueCopy
-	on    bool      // the copy is closed because it has failed
 	again time.Time // when the last pause ended, or will end
 	pause time.Duration
-	timer *time.Timer
 
 	// deleted says that the queue is deleted, so the repair only has to delete the copy's store.
 	deleted bool
@@ -60,7 +58,7 @@ func (f *failure) begin(err error) {
 	if errors.Is(err, backingqueue.ErrFull) {
 		f.pause = min(f.pause, repairMaxOnFullDisk)
 	}
-	f.on, f.again = true, now.Add(f.pause)
+	f.again = now.Add(f.pause)
 	c.log.Error("this node's copy of the queue has failed; it leaves the queue and is repaired", "error", err, "again_in", f.pause)
 	c.entry.stop()
 	c.host.wakeTimers.Set(c, 0)
@@ -70,34 +68,17 @@ func (f *failure) begin(err error) {
 		c.log.Warn("could not close a copy that has failed", "error", err)
 	}
 	f.leave()
-	f.retry(f.pause)
-}
-
-// retry schedules the next call of repair.
-func (f *failure) retry(after time.Duration) {
-	f.stop()
-	f.timer = time.AfterFunc(after, func() { f.c.do(f.repair) })
-}
-
-// stop cancels the next attempt at a repair.
-func (f *failure) stop() {
-	if f.timer != nil {
-		f.timer.Stop()
-	}
+	c.after(taskRepair, f.pause, f.repair)
 }
 
 // repair opens the copy again, according to the queue's newest record. While that record still has the copy in a view with other copies,
 // repair repeats the request to leave instead.
 func (f *failure) repair() error {
 	c := f.c
-	if !f.on {
-		return nil
-	}
 	if f.leave() {
-		f.retry(time.Second)
+		c.after(taskRepair, time.Second, f.repair)
 		return nil
 	}
-	f.on = false
 	if f.deleted {
 		return c.deleted()
 	}

@@ -85,7 +85,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	if m.Incarnation != self.Incarnation || m.State == state.MemberAway {
 		return nil // the record is about an earlier or a later incarnation of this node
 	}
-	if c.failure.on {
+	if c.pending(taskRepair) {
 		return nil // the repair will open the copy
 	}
 	// A replica that has been in the view cannot enter it again, so it is closed if the member is joining or has joined anew.
@@ -197,7 +197,6 @@ func (c *queueCopy) end(err error) error {
 
 // release releases the resources of a copy whose replica has ended, and closes its actor.
 func (c *queueCopy) release() {
-	c.failure.stop()
 	c.stall.setWatchLevel(notWatched)
 	c.resign()
 	c.host.wakeTimers.Set(c, 0)
@@ -206,6 +205,7 @@ func (c *queueCopy) release() {
 	c.countUsage()
 	c.transfers.reconcile()
 	c.permits.close()
+	c.cancelAll()
 	c.actor.Close()
 }
 
@@ -304,12 +304,12 @@ func (c *queueCopy) shutDown(ctx context.Context) error {
 	var closing error
 	err := c.actor.Do(ctx, func() {
 		c.entry.stop()
-		c.failure.stop()
 		c.stall.setWatchLevel(notWatched)
 		c.failed = true
 		c.host.wakeTimers.Set(c, 0)
 		c.permits.close()
 		closing = c.closeStore()
+		c.cancelAll()
 	})
 	c.actor.Close()
 	if errors.Is(err, driver.ErrClosed) {

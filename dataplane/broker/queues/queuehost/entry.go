@@ -7,14 +7,11 @@ import (
 	"warren/metadata/state"
 )
 
-// entry brings a copy that the queue's record in the metadata lists as joining into the view, the set of copies that are up. The copy
-// enters as a mirror of the master or, if the queue is down, as its next master.
+// entry brings a joining copy into the view: as a mirror of the master or, if the queue is down, as its next master.
 type entry struct {
 	c           *queueCopy
-	offeredTo   string      // the master's node, while the copy is asking it for admission
-	timer       *time.Timer // for the next attempt to recover the queue
-	isCandidate bool        // the copy is a candidate to continue the queue
-	attempt     uint64      // grows with each new record, which invalidates older callbacks
+	offeredTo   string // the master's node, while the copy is asking it for admission
+	isCandidate bool   // the copy is a candidate to continue the queue
 
 	fallbackEpoch uint64        // the epoch in which this copy, as a fallback, began to wait for a complete one
 	fallbackAt    time.Duration // when the wait for a complete copy ends in fallbackEpoch
@@ -35,7 +32,7 @@ func (e *entry) start() error {
 	case mastership.Compete:
 		e.becomeCandidate()
 	case mastership.ReportDamage:
-		e.proposeRecovery(0, next.Report)
+		e.proposeRecovery(taskRecover, next.Report)
 	}
 	return nil
 }
@@ -48,10 +45,11 @@ func (c *queueCopy) disk() mastership.Disk {
 	}
 }
 
-// stop cancels the offer, the candidacy and the timer that were started for an earlier record. Their late callbacks do nothing, since
-// attempt changes.
+// stop ends whatever the copy does for an earlier record in order to get a place or to enter the view.
 func (e *entry) stop() {
-	e.attempt++
+	e.c.cancel(taskRecover)
+	e.c.cancel(taskFallback)
+	e.c.cancel(taskReadmit)
 	if e.offeredTo != "" {
 		e.c.host.offers.remove(e.offeredTo, e.c)
 		e.offeredTo = ""
@@ -59,10 +57,6 @@ func (e *entry) stop() {
 	if e.isCandidate {
 		e.c.host.recoveries.remove(e.c.q.ID)
 		e.isCandidate = false
-	}
-	if e.timer != nil {
-		e.timer.Stop()
-		e.timer = nil
 	}
 }
 
@@ -97,12 +91,12 @@ func (e *entry) proposeFallbackPromotion() {
 	}
 	self := c.host.cfg.Self
 	cmd := &state.PromoteMirror{Queue: c.q.ID, Epoch: c.q.Epoch, Node: self.Name, Incarnation: self.Incarnation}
-	e.proposeRecovery(e.fallbackAt-c.host.uptime(), cmd)
+	c.after(taskFallback, e.fallbackAt-c.host.uptime(), infallible(func() { e.proposeRecovery(taskFallback, cmd) }))
 }
 
 // becomeCandidate makes this copy a candidate to continue its queue, and proposes RecoverQueue if it is chosen.
 func (e *entry) becomeCandidate() {
-	c, h, attempt := e.c, e.c.host, e.attempt
+	c, h := e.c, e.c.host
 	since, _ := mastership.VouchesSince(c.q, h.cfg.Self.Name)
 	recovery := mastership.Recovery{
 		Queue: c.q, Self: h.cfg.Self.Name, Wait: h.cfg.RecoveryWait, Since: h.uptime(),
@@ -113,31 +107,17 @@ func (e *entry) becomeCandidate() {
 		c.log.Warn("queue is down; this copy takes over unless the last master returns", "peer", c.q.Master, "after", recovery.Wait)
 	}
 	e.isCandidate = true
-	h.recoveries.add(&candidate{Recovery: recovery, chosen: func(cmd *state.RecoverQueue) { e.postRecoveryProposal(attempt, 0, cmd) }})
+	due := c.expect(taskRecover)
+	chosen := func(cmd *state.RecoverQueue) { due(infallible(func() { e.proposeRecovery(taskRecover, cmd) })) }
+	h.recoveries.add(&candidate{Recovery: recovery, chosen: chosen})
 }
 
-// proposeRecovery proposes cmd after a wait, and again until the record changes.
-func (e *entry) proposeRecovery(wait time.Duration, cmd state.Command) {
-	c, attempt := e.c, e.attempt
-	if wait > 0 {
-		e.timer = time.AfterFunc(wait, func() { e.postRecoveryProposal(attempt, 0, cmd) })
-		return
-	}
-	c.submit(cmd, func(err error) {
-		if unlessStale(err) != nil { // A stale proposal is not retried, because assign will see the newer record.
-			c.log.Warn("could not propose the recovery of the queue", "error", err)
-			e.postRecoveryProposal(attempt, time.Second, cmd)
+// proposeRecovery proposes cmd until the metadata have answered. A stale command is not repeated, because a newer record is on its way.
+func (e *entry) proposeRecovery(t task, cmd state.Command) {
+	e.c.insist(t, cmd, time.Second, func(err error) bool {
+		if err = unlessStale(err); err != nil {
+			e.c.log.Warn("could not propose the recovery of the queue", "error", err)
 		}
-	})
-}
-
-// postRecoveryProposal posts proposeRecovery to the actor, and may be called from any goroutine. Nothing is proposed if the record has
-// changed since the given attempt.
-func (e *entry) postRecoveryProposal(attempt uint64, wait time.Duration, cmd state.Command) {
-	e.c.do(func() error {
-		if e.attempt == attempt {
-			e.proposeRecovery(wait, cmd)
-		}
-		return nil
+		return err != nil
 	})
 }

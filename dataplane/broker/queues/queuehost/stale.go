@@ -124,27 +124,11 @@ func (c *queueCopy) askForReadmission() (asked bool, err error) {
 	if err := c.open(); err != nil || c.store.Stats().Messages == 0 {
 		return false, err
 	}
-	c.proposeReadmission(c.q)
-	return true, nil
-}
-
-// proposeReadmission proposes ReadmitCopy, and retries for as long as q is the queue's current metadata.
-func (c *queueCopy) proposeReadmission(q *state.Queue) {
+	c.log.Info("this node's old copy asks to join its queue once more, since the queue may lack some of its messages")
 	self := c.host.cfg.Self
-	c.submit(&state.ReadmitCopy{Queue: q.ID, Node: self.Name, Incarnation: self.Incarnation}, func(err error) {
-		if err == nil {
-			c.log.Info("this node's old copy joins its queue once more, since the queue may lack some of its messages")
-			return
-		}
-		time.AfterFunc(stalePause, func() {
-			c.do(func() error {
-				if c.q == q {
-					c.proposeReadmission(q)
-				}
-				return nil
-			})
-		})
-	})
+	cmd := &state.ReadmitCopy{Queue: c.q.ID, Node: self.Name, Incarnation: self.Incarnation}
+	c.insist(taskReadmit, cmd, stalePause, func(err error) bool { return err != nil })
+	return true, nil
 }
 
 // quarantineAll quarantines the messages of a stale copy, because the queue may have lost them.

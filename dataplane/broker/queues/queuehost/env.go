@@ -169,9 +169,9 @@ func (e env) BecameMaster(t mirror.Term) queue.Events {
 	} else if repeated {
 		c.process.MarkRepeatsPossiblyDelivered()
 	}
-	// After a planned move, consumers catch up with the publishes that the move has held back. A move's timeout that is still set means
+	// After a planned move, consumers catch up with the publishes that the move has held back. A move's timeout that is still pending means
 	// that this master's own move was cancelled, so that it takes the queue back.
-	if takenBack := c.moves.timeout != nil; t.HandedOver || takenBack {
+	if takenBack := c.pending(taskMoveTimeout); t.HandedOver || takenBack {
 		c.process.CatchUp()
 	}
 	c.moves.scheduleReview(0) // reviews the queue's placement at once

@@ -28,7 +28,6 @@ type handover struct {
 	epoch        uint64 // the master's term that the move ends
 	began        time.Time
 	asked        time.Time // when the publishes were stopped; zero while the move is postponed
-	timer        *time.Timer
 	// atRisk is set while the node is stopping and the master still waits for the receipts of deliveries with automatic acknowledgement,
 	// which the stop would lose. Any goroutine may read it.
 	atRisk atomic.Bool
@@ -67,7 +66,7 @@ func (m *moves) advance() error {
 		return nil
 	}
 	if !c.isActingMaster() || c.q.Epoch != h.epoch { // the term has ended
-		h.end()
+		m.endHandover()
 	}
 	postponed, paused := h.asked.IsZero(), time.Since(h.asked) // paused is how long the queue has been stopped
 	if h.nodeStopping || (h.to != "" && !postponed) {
@@ -86,7 +85,7 @@ func (m *moves) advance() error {
 	case postponed && !c.process.AwaitsPausedNode(): // the late receipts have come, so the queue is stopped again
 		return m.askForReceipts()
 	case !postponed && (len(missing) > 0 || awaitsLetters) && paused < usual: // the receipts and answers are not overdue yet
-		m.wakeAfter(usual - paused)
+		c.after(taskHandover, usual-paused, onlyWake)
 		return nil
 	case !postponed && len(atRisk) == 0: // the move loses no message, even if receipts are missing
 		return m.complete()
@@ -94,7 +93,7 @@ func (m *moves) advance() error {
 		if !postponed && !h.nodeStopping {
 			h.asked = time.Time{}
 			c.process.PostponeHandover()
-			m.wakeAfter(receiptTimeout - time.Since(h.began))
+			c.after(taskHandover, receiptTimeout-time.Since(h.began), onlyWake)
 		}
 		return nil
 	}
@@ -107,15 +106,6 @@ func (m *moves) advance() error {
 func (m *moves) expectsReceipts() bool {
 	c := m.c
 	return c.isActingMaster() && (c.leases.held() || c.process.AwaitsPausedNode())
-}
-
-// wakeAfter makes the copy's actor run another batch after the wait, so that advance checks its timeouts.
-func (m *moves) wakeAfter(wait time.Duration) {
-	if h := &m.handover; h.timer != nil {
-		h.timer.Reset(wait)
-	} else {
-		h.timer = time.AfterFunc(wait, func() { m.c.post(evFlush{}) })
-	}
 }
 
 // complete ends the master's term and starts the timer of the transfer. If the target can no longer take the queue, the move is
@@ -136,15 +126,15 @@ func (m *moves) complete() error {
 	if err != nil {
 		return m.abandon(err)
 	}
-	m.handover.end()
-	m.timeout = time.AfterFunc(c.host.moveTimeout(), func() { c.do(m.timedOut) })
+	m.endHandover()
+	m.awaitCommit(true)
 	return nil
 }
 
 // restart completes the handover of a master to itself, with which an altered queue changes the options of its process.
 func (m *moves) restart() {
 	c := m.c
-	m.handover.end()
+	m.endHandover()
 	_ = c.process.Restart() // the next Flush returns the error, too
 	c.letters.forget()
 	m.scheduleReview(0)
@@ -158,16 +148,14 @@ func (m *moves) abandon(cause error) error {
 		c.process.CancelHandover()
 	}
 	h.abandoned, h.abandonedTo, h.abandonedEpoch = cause.Error(), h.to, c.q.Epoch
-	h.end()
+	m.endHandover()
 	m.scheduleReview(time.Second)
 	return cause
 }
 
-func (h *handover) end() {
-	h.to = ""
-	if h.timer != nil {
-		h.timer.Stop()
-	}
+func (m *moves) endHandover() {
+	m.handover.to = ""
+	m.c.cancel(taskHandover)
 }
 
 // whyAbandoned returns why a move was given up in the master's current term. It returns "" if none was, or if another move has begun since.

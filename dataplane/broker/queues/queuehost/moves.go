@@ -20,14 +20,9 @@ var errMoving = errors.New("a move of its master is under way")
 
 // moves carries out the planned moves of a queue's master from this node to a mirror's node (docs/design/mirroring.md, Planned moves).
 type moves struct {
-	c          *queueCopy
-	pace       mastership.MovePacer // says when a move that the policy wants is due, with a back-off
-	handover   handover             // the move's first part; its field to is "" unless that is under way
-	timeout    *time.Timer          // the timeout of the current move
-	later      *time.Timer          // calls reviewPlacement again
-	leftDiskAt time.Time            // when the master last tried to leave a full disk
-
-	timeoutLoggedEpoch uint64 // the epoch of the last move whose timeout was logged
+	c        *queueCopy
+	pace     mastership.MovePacer // says when a move that the policy wants is due, with a back-off
+	handover handover             // the move's first part; its field to is "" unless that is under way
 }
 
 // reviewPlacement starts a move if the policy wants the master on another node that has a synchronised mirror. During the back-off after an earlier
@@ -60,20 +55,7 @@ func (m *moves) reviewPlacement() {
 
 // scheduleReview schedules a call of reviewPlacement in the copy's actor after the wait, replacing an earlier such call.
 func (m *moves) scheduleReview(wait time.Duration) {
-	again := func() {
-		m.c.do(func() error {
-			m.reviewPlacement()
-			return nil
-		})
-	}
-	if m.later != nil {
-		m.later.Stop()
-	}
-	if wait == 0 {
-		again()
-		return
-	}
-	m.later = time.AfterFunc(wait, again)
+	m.c.after(taskReviewPlacement, wait, infallible(m.reviewPlacement))
 }
 
 // to starts a planned move of the master to a node. It returns nil once the move is under way, and otherwise says why it cannot
@@ -132,34 +114,33 @@ const fullDiskPause = 2 * time.Second
 // devices with a will, on all nodes. Other masters stay, because they only hold up publishers, whom the disk alarm blocks anyway.
 func (m *moves) leaveFullDisk() {
 	c := m.c
-	if c.q.Name != state.SessionTable || time.Since(m.leftDiskAt) < fullDiskPause || len(mastership.MoveTargets(c.q, c.host.takesMasters)) == 0 {
+	if c.q.Name != state.SessionTable || c.pending(taskFullDiskPause) || len(mastership.MoveTargets(c.q, c.host.takesMasters)) == 0 {
 		return
 	}
-	m.leftDiskAt = time.Now()
+	c.after(taskFullDiskPause, fullDiskPause, onlyWake)
 	c.log.Warn("disk of the master's node is full; handing the master over", "epoch", c.q.Epoch)
 	c.do(m.handOver)
 }
 
-// timedOut cancels a move that was not committed in time, and repeats the cancellation until the metadata have decided.
-func (m *moves) timedOut() error {
+// awaitCommit cancels a move that is not committed in time, and repeats the cancellation until the metadata have decided.
+func (m *moves) awaitCommit(isFirstWait bool) {
 	c := m.c
-	if c.replica == nil || c.replica.Role() != mirror.Ending || m.timeout == nil {
-		return nil
-	}
-	if m.timeoutLoggedEpoch != c.q.Epoch {
-		m.timeoutLoggedEpoch = c.q.Epoch
-		c.log.Warn("master transfer timed out; cancelling it", "epoch", c.q.Epoch)
-	}
-	c.replica.HandOverTimeout()
-	m.timeout.Reset(c.host.moveTimeout())
-	return nil
+	c.after(taskMoveTimeout, c.host.moveTimeout(), infallible(func() {
+		if c.replica == nil || c.replica.Role() != mirror.Ending {
+			return
+		}
+		if isFirstWait {
+			c.log.Warn("master transfer timed out; cancelling it", "epoch", c.q.Epoch)
+		}
+		m.awaitCommit(false)
+		c.replica.HandOverTimeout()
+	}))
 }
 
-// end stops the timer of a move that has come to an end.
+// end stops waiting for the commit of a move that has come to an end.
 func (m *moves) end() {
-	if m.c.replica.Role() != mirror.Ending && m.timeout != nil {
-		m.timeout.Stop()
-		m.timeout = nil
+	if m.c.replica.Role() != mirror.Ending {
+		m.c.cancel(taskMoveTimeout)
 	}
 }
 

@@ -15,8 +15,6 @@ import (
 // the backlog.
 type secondCopy struct {
 	mastership.SecondCopyWait
-	timer *time.Timer   // wakes the copy when the present wait ends
-	until time.Duration // when timer fires, on the clock of Host.uptime
 	// confirmedAlone is set from a confirm on one disk until a mirror is synchronised again.
 	confirmedAlone bool
 }
@@ -43,31 +41,27 @@ func (c *queueCopy) seekSecondCopy() {
 	case mastership.AskForStandIn:
 		c.askForStandIn()
 	}
-	if s := c.second; s.until != until {
-		if s.timer != nil {
-			s.timer.Stop()
-		}
-		s.until, s.timer = until, time.AfterFunc(until-c.host.uptime(), func() { c.post(evFlush{}) })
+	if !c.pending(taskSecondCopy) { // a wait that has grown meanwhile is planned again at that time
+		c.after(taskSecondCopy, until-c.host.uptime(), onlyWake)
 	}
 }
 
 // askForStandIn proposes AddStandIn. After a refusal, the master decides anew a moment later, when it has the queue's current metadata.
 func (c *queueCopy) askForStandIn() {
-	c.submit(&state.AddStandIn{Queue: c.q.ID, View: c.q.ViewVersion}, func(err error) {
-		answered := func() error {
+	c.propose(taskStandIn, &state.AddStandIn{Queue: c.q.ID, View: c.q.ViewVersion}, func(err error) {
+		answered := func() {
 			c.second.Answered(err == nil)
 			c.reconsiderSecondCopy()
-			return nil
 		}
 		switch {
 		case err == nil:
 			c.log.Info("the queue has no mirror in its view; another node gets a copy of new messages")
-			c.do(answered)
+			answered()
 		case errors.Is(err, state.ErrStale), errors.Is(err, state.ErrNoNode), errors.Is(err, state.ErrNotFound):
-			time.AfterFunc(retryPause, func() { c.do(answered) })
+			c.after(taskStandIn, retryPause, infallible(answered))
 		default: // The master's wait ends by its timeout, so metadata that accept no writes block no publisher.
 			c.log.Warn("could not get a stand-in for the queue's mirror", "error", err)
-			time.AfterFunc(proposeTimeout, func() { c.do(answered) })
+			c.after(taskStandIn, proposeTimeout, infallible(answered))
 		}
 	})
 }
@@ -75,6 +69,7 @@ func (c *queueCopy) askForStandIn() {
 // reconsiderSecondCopy is called when the queue's record or the cluster's nodes have changed. A master that confirms alone then
 // looks for a mirror again.
 func (c *queueCopy) reconsiderSecondCopy() {
+	c.cancel(taskSecondCopy)
 	if c.replica != nil {
 		c.replica.ConfirmAlone(false)
 	}

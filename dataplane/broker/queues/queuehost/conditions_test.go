@@ -153,7 +153,7 @@ func TestPurgeIsRecordedOnlyIfACopyCouldUndoIt(t *testing.T) {
 		w.nodes[0].inCopy(q, func(c *queueCopy) {
 			wantEqual(t, "number of a purge that needs no record", c.RecordPurge(), 0)
 			c.dismissReserve()
-			wantEqual(t, "it dismisses a reserve that does not exist", c.dismissing, false)
+			wantEqual(t, "it dismisses a reserve that does not exist", c.pending(taskDismissReserve), false)
 		})
 	})
 }
@@ -190,14 +190,12 @@ func TestOnlyTheLatestPurgeIsProposedAgainAfterAFailure(t *testing.T) {
 		q := w.declare(w.nodes[0], "q")
 		w.synced(q, 1)
 		w.Fail(func(state.Command) error { return errors.New("no leader") })
-		for number, want := range []int{1, 3} {
-			w.nodes[0].inCopy(q, func(c *queueCopy) {
-				c.purges = 1
-				c.notePurge(uint64(number), &state.NotePurge{Queue: c.q.ID})
-			})
-			time.Sleep(retryPause * 3 / 2)
-			wantEqual(t, "proposals", proposed[*state.NotePurge](w), want)
-		}
+		w.nodes[0].inCopy(q, func(c *queueCopy) {
+			c.notePurge(1, &state.NotePurge{Queue: c.q.ID})
+			c.notePurge(2, &state.NotePurge{Queue: c.q.ID})
+		})
+		time.Sleep(retryPause * 3 / 2)
+		wantEqual(t, "proposals", proposed[*state.NotePurge](w), 3)
 	})
 }
 

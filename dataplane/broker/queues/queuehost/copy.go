@@ -103,8 +103,7 @@ type queueCopy struct {
 	holdsMessages      atomic.Bool                  // counted is above 0; any goroutine may read this
 	flushAgain         bool                         // something was done after the last Flush
 	// failed says that the copy takes no further event, because the incarnation ends or the node's whole store has failed.
-	failed     bool
-	dismissing bool // a proposal to end the queue's reserve is in flight
+	failed bool
 	// asked says that somebody has asked for the figures (statistics), so they are cached if the queue is idle.
 	asked        bool
 	failures     traffic.Failures
@@ -386,18 +385,19 @@ func (c *queueCopy) performOutput(o *queue.Output) {
 // recordConsumer records in the metadata that this auto-delete queue has had a consumer, so that the next master deletes the queue if the
 // consumer dies together with this master. The queue process asks only once in a master's term, so a failed proposal is repeated here.
 func (c *queueCopy) recordConsumer() {
-	q := c.q
-	again := func() error {
+	q, due := c.q, c.expect(taskRecordConsumer)
+	again := infallible(func() {
 		if c.isActingMaster() && !c.q.HadConsumers && c.process.Counters().Consumers > 0 {
 			c.recordConsumer()
 		}
-		return nil
-	}
+	})
 	c.proposeInBackground("record that the queue had a consumer", func(ctx context.Context) error {
 		err := c.host.cfg.Clients.NoteConsumer(ctx, q)
-		if err != nil {
-			time.AfterFunc(recordConsumerPause, func() { c.do(again) })
-		}
+		due(infallible(func() {
+			if err != nil {
+				c.after(taskRecordConsumer, recordConsumerPause, again)
+			}
+		}))
 		return err
 	})
 }

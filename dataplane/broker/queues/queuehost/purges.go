@@ -2,7 +2,6 @@ package queuehost
 
 import (
 	"errors"
-	"time"
 
 	"warren/metadata/state"
 )
@@ -22,24 +21,14 @@ func (c *queueCopy) RecordPurge() (number uint64) {
 
 // notePurge proposes a purge's note until it is committed, or until a later purge has taken its place.
 func (c *queueCopy) notePurge(number uint64, cmd *state.NotePurge) {
-	c.submit(cmd, func(err error) {
+	c.insist(taskNotePurge, cmd, retryPause, func(err error) bool {
 		if err == nil || errors.Is(err, state.ErrNotFound) {
-			c.do(func() error {
-				c.process.PurgeRecorded(number)
-				return nil
-			})
-			return
+			c.process.PurgeRecorded(number)
+			return false
 		}
 		if unlessStale(err) != nil {
 			c.log.Warn("could not record a purge for the copies that are away; trying again", "error", err)
 		}
-		time.AfterFunc(retryPause, func() {
-			c.do(func() error {
-				if c.purges == number {
-					c.notePurge(number, cmd)
-				}
-				return nil
-			})
-		})
+		return true
 	})
 }

@@ -1,8 +1,6 @@
 package queuehost
 
 import (
-	"time"
-
 	"warren/metadata/state"
 )
 
@@ -16,20 +14,13 @@ func (c *queueCopy) reserveIsDismissible() bool {
 // dismissReserve proposes to end the queue's reserve. It is called in each batch of events for as long as an answer waits for that, and has
 // only one proposal in flight at a time.
 func (c *queueCopy) dismissReserve() {
-	if c.dismissing || !c.reserveIsDismissible() {
+	if c.pending(taskDismissReserve) || !c.reserveIsDismissible() {
 		return
 	}
-	c.dismissing = true
-	cmd := &state.DismissReserve{Queue: c.q.ID, Epoch: c.q.Epoch}
-	c.submit(cmd, func(err error) {
+	c.propose(taskDismissReserve, &state.DismissReserve{Queue: c.q.ID, Epoch: c.q.Epoch}, func(err error) {
 		if err == nil {
 			c.log.Warn("messages were removed while copies were away; those cannot continue the queue until they are synchronised")
 		}
-		time.AfterFunc(retryPause, func() {
-			c.do(func() error {
-				c.dismissing = false
-				return nil
-			})
-		})
+		c.after(taskDismissReserve, retryPause, onlyWake)
 	})
 }

@@ -3,7 +3,6 @@ package queuehost
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/copyaccess"
@@ -16,7 +15,7 @@ import (
 	"warren/metadata/state"
 )
 
-// letters sends a master's dead letters (letters, for short) to their target queues, and also the messages that operators move
+// letters sends a master's dead letters to their target queues, and also the messages that operators move
 // (batches.go). A target remembers each letter in order to deduplicate it, until the source queue says that it will never send the letter
 // again.
 type letters struct {
@@ -24,7 +23,6 @@ type letters struct {
 	to       declare.DeadLetters
 	out      *deadletter.Outbox  // created for the first letter, because most queues never have one
 	unrouted []protocol.Position // Letters that are routed to no queue. The queue process is told after the current Flush.
-	retry    *time.Timer
 
 	batches []*batch // the messages that operators are moving or deleting
 }
@@ -59,14 +57,8 @@ func (l *letters) report() error {
 	}
 	done, parked := l.out.Take()
 	done, l.unrouted = append(done, l.unrouted...), nil
-	if l.out.Busy() && l.retry == nil {
-		l.retry = time.AfterFunc(deadletter.RetryInterval, func() {
-			l.c.do(func() error {
-				l.retry = nil
-				l.out.Retry(l.c.q, l.to)
-				return nil
-			})
-		})
+	if l.out.Busy() && !l.c.pending(taskLetters) {
+		l.c.after(taskLetters, deadletter.RetryInterval, infallible(func() { l.out.Retry(l.c.q, l.to) }))
 	}
 	// The process learns whether parked letters wait for a target that has refused or is down, or for one that has merely not answered yet.
 	// flushAgain makes the copy call the process's Flush once more, so that the process acts on what has changed.
@@ -147,10 +139,7 @@ func (l *letters) forget() {
 		l.out.Forget()
 	}
 	l.unrouted = nil
-	if l.retry != nil {
-		l.retry.Stop()
-		l.retry = nil
-	}
+	l.c.cancel(taskLetters)
 }
 
 // forgotten returns those of the letters that this queue will never send again, so that their targets may forget them. It returns

@@ -55,10 +55,8 @@ func (h *Host) moveToSoundLinks() (stuck bool) {
 		return false // the links have recovered meanwhile, by a detour through another node
 	}
 	h.cfg.Log.Warn("the links of this node lose packets; moving its masters to nodes with sound links", "masters", len(leaving), "peers", sound)
-	// The round ends by cancellation, not by a deadline. After a deadline the node would wait for deliveries, as it does before a stop.
-	ctx, cancel := context.WithCancel(h.ctx)
+	ctx, cancel := context.WithTimeout(h.ctx, h.cfg.Peers.Timeout(lossyRound))
 	defer cancel()
-	defer time.AfterFunc(h.cfg.Peers.Timeout(lossyRound), cancel).Stop()
 	h.spreadMasters(ctx, fit)
 	return !slices.ContainsFunc(leaving, func(c *queueCopy) bool { return !h.isMovable(c, fit) })
 }

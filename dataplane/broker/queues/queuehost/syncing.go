@@ -19,8 +19,7 @@ const syncStalledAfter = 30 * time.Second
 // syncing drives the synchronisations of a queue's copy, in which a master sends a mirror the messages that it lacks, and measures their
 // progress. It serves both master and mirror. During a blocking synchronisation, which stops the queue, it also keeps the clients' events.
 type syncing struct {
-	c     *queueCopy
-	timer *time.Timer // for the next tick; nil if none is needed
+	c *queueCopy
 	// held are the clients' events that wait until a blocking synchronisation is done. The clients' credit bounds their number.
 	held []any
 	// rateSamples are an older and a newer point of the present synchronisation. Its rate is measured from the older one. Both are
@@ -53,10 +52,9 @@ func (s *syncing) policy(q *state.Queue) mirror.SyncPolicy {
 // tick is called every syncTick while the master has mirrors to synchronise. It lets the replica's timeouts run, except for a
 // mirror whose link is full.
 func (s *syncing) tick() error {
-	s.timer = nil
 	s.watchProgress()
 	if s.c.replica == nil {
-		return nil // step starts the timer again
+		return nil // step plans the next tick
 	}
 	// A mirror whose link is still sending earlier data must not be timed out for its silence.
 	for node := range s.c.transfers.full {
@@ -106,8 +104,8 @@ func (s *syncing) linkDown(node protocol.NodeID) error {
 // go first.
 func (s *syncing) step() error {
 	c := s.c
-	if c.replica.SyncPending() && s.timer == nil {
-		s.timer = time.AfterFunc(syncTick, func() { c.do(s.tick) })
+	if c.replica.SyncPending() && !c.pending(taskSyncTick) {
+		c.after(taskSyncTick, syncTick, s.tick)
 	}
 	p, ok := c.replica.Syncing()
 	switch {

@@ -17,8 +17,7 @@ import (
 
 const callLookup = "table.lookup"
 
-// LookupRequest asks for the rows of a table whose keys begin with Prefix, from the key From on. A table is an internal queue with keyed
-// rows, which holds MQTT's sessions or retained messages.
+// LookupRequest asks for the rows of a table whose keys begin with Prefix, from the key From on.
 type LookupRequest struct {
 	Queue  uint64 `msgpack:"q"`
 	Prefix string `msgpack:"p"`

@@ -15,7 +15,7 @@ import (
 	"warren/metadata/state"
 )
 
-// callMentions asks a mirror of the table of MQTT sessions, an internal queue with keyed rows, whether it has anything about a client.
+// callMentions asks a mirror of the table of MQTT sessions whether it has anything about a client.
 // While the table's master does not respond, a synchronised mirror can still tell that a client has no rows, because it has every confirmed
 // change. A mirror has no index of the keys, so it scans all changes.
 

@@ -31,7 +31,7 @@ const (
 	callPeek       = "queue.peek"
 )
 
-// MaxFiguresPerCall is the most queues whose figures (statistics) one call may request.
+// MaxFiguresPerCall is the most queues whose figures one call may request.
 const MaxFiguresPerCall = 1000
 
 type moveRequest struct {

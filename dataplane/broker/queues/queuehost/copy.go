@@ -39,8 +39,8 @@ const (
 	starvedPause = 200 * time.Millisecond
 )
 
-// The events of a copy's actor, the event loop that owns the copy. Events that are frequent, or that a blocking synchronisation must hold
-// back, have types of their own. All others are of the type step.
+// The events of a copy's actor. Events that are frequent, or that a blocking synchronisation must hold back, have types of their own. All
+// others are of the type step.
 type (
 	evAssign  struct{ q *state.Queue }
 	evDeleted struct{}
@@ -65,9 +65,8 @@ type (
 	step func() error
 )
 
-// queueCopy is this node's copy of one queue, either its master or a mirror. Its replica stores and replicates the messages. Its queue
-// process serves the clients while the copy is master. Its record (q) is the queue's entry in the metadata. The fields below actor belong
-// to the actor's goroutine, except for the atomic ones.
+// queueCopy is this node's copy of one queue, either its master or a mirror. The fields below actor belong to the actor's goroutine, except
+// for the atomic ones.
 type queueCopy struct {
 	host         *Host
 	id           backingqueue.ID
@@ -75,21 +74,19 @@ type queueCopy struct {
 	closedAsKept bool         // an evKept was posted; guarded by Host.mu
 	actor        *driver.Actor
 
-	master             atomic.Bool // the replica is acting master
-	durable            atomic.Bool // an evDurable is in the mailbox
+	master             atomic.Bool  // the replica is acting master
+	durable            atomic.Bool  // an evDurable is in the mailbox
+	counted            atomic.Int64 // bytes that this copy has added to Host.usage
 	idle               atomic.Pointer[idleFigures]
 	mayRememberLetters atomic.Bool                 // It may remember dead letters from other queues, so the sweeper must ask it.
 	record             atomic.Pointer[state.Queue] // q, for other goroutines
 
-	log     *slog.Logger
-	q       *state.Queue
-	args    door.Table // q's decoded arguments; other copies may share the table
-	replica *mirror.Replica
-	store   *snapshot.Tap // the replica's storage, wrapped so that backups can watch it
-	// found says that the store had something of this queue when it was opened.
-	found bool
-	// unwritten says that the store had nothing of this queue, and shows no sign of having lost anything.
-	unwritten          bool
+	log                *slog.Logger
+	q                  *state.Queue
+	args               door.Table // q's decoded arguments; other copies may share the table
+	replica            *mirror.Replica
+	store              *snapshot.Tap  // the replica's storage, wrapped so that backups can watch it
+	found, unwritten   bool           // as of the opening of the store; see mastership.Disk
 	doubted            bool           // see mastership.Remains
 	ring               *driver.Member // the replica's membership in the ring, once it has joined
 	process            *queue.Process
@@ -99,12 +96,10 @@ type queueCopy struct {
 	unseen             mastership.RedeliveryTracker // whether an earlier master may have delivered without this copy's knowledge
 	followedToEndEpoch uint64                       // the last epoch that this copy followed until the queue went down
 	wakeAt             clock.Even                   // when the next evWake is scheduled
-	counted            int64                        // bytes that this copy has added to Host.usage
-	holdsMessages      atomic.Bool                  // counted is above 0; any goroutine may read this
 	flushAgain         bool                         // something was done after the last Flush
 	// failed says that the copy takes no further event, because the incarnation ends or the node's whole store has failed.
 	failed bool
-	// asked says that somebody has asked for the figures (statistics), so they are cached if the queue is idle.
+	// asked says that somebody has asked for the figures, so they are cached if the queue is idle.
 	asked        bool
 	failures     traffic.Failures
 	purges       uint64             // how many purges RecordPurge has numbered

@@ -7,7 +7,11 @@
 // node is in the interfaces of [Config]; the node hands it the changes of the metadata and of the links, and the messages of the clients'
 // side.
 //
-// Copies on different nodes ask each other questions beside the ring: [Remote] asks, [Server] answers.
+// Copies on different nodes ask each other questions beside the ring: [Remote] asks, [Server] answers. Backups and other visitors reach
+// the copies through package copyaccess.
+//
+// To follow the life of a copy, read copy.go (events), record.go (opening and ending), entry.go (joining), failure.go and agenda.go. The
+// rules behind those files are in mastership/life.go.
 //
 // # Terms
 //
@@ -15,6 +19,7 @@
 //     the copy is closed. Its process (c.process) serves clients while the copy is master. c.q is the queue's record.
 //   - The actor handles a copy's events one at a time, in batches, and EndBatch follows each batch. c.do posts a function to the actor,
 //     and ask does so and waits for the result. Posting evFlush only makes the actor run another batch.
+//   - A task is something that a copy does later, or awaits from the metadata. The agenda holds the tasks.
 //   - A master acts only while its node holds a lease from every other member. A grant is such a lease as its giver sees it. A newly
 //     promoted master waits until the grants to dead nodes have expired.
 //   - A copy is unwritten if nothing was ever stored in it.

@@ -12,12 +12,11 @@ import (
 	"warren/metadata/state"
 )
 
-// This file collects the statistics (figures) of the queues whose masters are on this node, for operators' listings, the HTTP API and the
+// This file collects the figures of the queues whose masters are on this node, for operators' listings, the HTTP API and the
 // metrics. The holdings are the unsettled messages of each consumer.
 
-// Figures are a queue's statistics. figuresTimeout is how long a node waits for the figures of all its queues together. So a queue that
-// hangs on its disk delays a listing by no more than that, and only its own figures are missing. figuresCallTimeout is how long another
-// node waits for the answer.
+// figuresTimeout is how long a node waits for the figures of all its queues together. So a queue that hangs on its disk delays a listing by
+// no more than that, and only its own figures are missing. figuresCallTimeout is how long another node waits for the answer.
 const (
 	figuresTimeout     = 2 * time.Second
 	figuresCallTimeout = figuresTimeout + time.Second

@@ -14,7 +14,7 @@ import (
 // leasePause is the polling interval of a master that lacks a lease, or is waiting for a grant to expire.
 const leasePause = 20 * time.Millisecond
 
-// grants asks nodes whether all leases (grants) have expired that they gave to unfenced nodes. An unfenced node was declared down but is
+// grants asks nodes whether all grants have expired that they gave to unfenced nodes. An unfenced node was declared down but is
 // not known to be dead, so it may still act as master until then. The death of a node concerns all its queues in one entry of the Raft log,
 // so one answer serves them all.
 type grants struct {

@@ -23,7 +23,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Host runs this node's copies of queues, masters and mirrors, during one incarnation (life) of the node. The methods that report changes
+// Host runs this node's copies of queues, masters and mirrors, during one incarnation of the node. The methods that report changes
 // of the metadata, such as NodeChanged and QueueChanged, must be called from one goroutine, in the order of the Raft log. The other methods
 // may be called from any goroutine.
 type Host struct {

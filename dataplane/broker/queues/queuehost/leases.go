@@ -13,9 +13,8 @@ import (
 	"warren/metadata/state"
 )
 
-// leases decides whether this node's copy of a queue may act as master. A lease is another node's promise not to take over the queue for a
-// few seconds, and the master needs one from each mirror's node (held). A newly promoted master must also wait until the leases that were
-// granted to dead nodes have expired (awaitGrants).
+// leases decides whether this node's copy of a queue may act as master. The master needs a lease from each mirror's node (held). A newly
+// promoted master must also wait until the leases that were granted to dead nodes have expired (awaitGrants).
 type leases struct {
 	c        *queueCopy
 	required *mastership.Leases

@@ -14,8 +14,8 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// callOffers offers copies to their masters' node. To offer a copy is to ask the queue's master to admit it to the view, the set of copies
-// that are up. The answer names queues that clients use at the master's node.
+// callOffers offers copies to their masters' node. To offer a copy is to ask the queue's master to admit it to the view. The answer names
+// queues that clients use at the master's node.
 const callOffers = "mirror.offers"
 
 const (

@@ -60,7 +60,7 @@ func TestOnlyAnEmptyMasterOnThisNodeIsKnownToHoldNothing(t *testing.T) {
 	wantEqual(t, "an empty master may hold messages", c.host.MayHoldMessages(c.q), false)
 	wantEqual(t, "a master that is not open may", c.host.MayHoldMessages(&state.Queue{ID: 2, Master: "a"}), false)
 	wantEqual(t, "a master elsewhere may", c.host.MayHoldMessages(&state.Queue{ID: 1, Master: "b"}), true)
-	c.holdsMessages.Store(true)
+	c.counted.Store(1)
 	wantEqual(t, "a master with messages may", c.host.MayHoldMessages(c.q), true)
 }
 

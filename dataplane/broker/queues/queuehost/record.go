@@ -16,9 +16,8 @@ import (
 	"warren/metadata/state"
 )
 
-// This file makes a node's copy of a queue follow the queue's record in the metadata, and opens, closes and deletes the copy. The replica
-// replicates the stored messages, and the queue process serves the clients while the copy is master. "The repair" is what follows an error:
-// the copy is closed, and later opened again (failure.go).
+// This file makes a node's copy of a queue follow the queue's record in the metadata, and opens, closes and deletes the copy. "The repair"
+// is what follows an error: the copy is closed, and later opened again (failure.go).
 
 // readArguments decodes the queue's arguments into c.args. Unreadable arguments are logged, and have no effect.
 func (c *queueCopy) readArguments(q *state.Queue) {
@@ -54,7 +53,7 @@ func (c *queueCopy) configure() {
 }
 
 // assign brings the copy in line with the queue's new record in the metadata. A copy that the record does not list as a member is deleted.
-// A copy that has left the view (the members that are up) is closed and opened again, and then tries to enter anew. For a member of the
+// A copy that has left the view is closed and opened again, and then tries to enter anew. For a member of the
 // view, the replica gets the record. If the record makes it master, it starts to wait until the old master's leases have expired.
 func (c *queueCopy) assign(q *state.Queue) error {
 	c.unseen.Note(c.q, q) // notes whether a master may have made deliveries unknown here

@@ -14,7 +14,7 @@ import (
 // MayHoldMessages returns false if the queue's master is on this node and was empty after its last batch of events. It wakes no queue.
 func (h *Host) MayHoldMessages(q *state.Queue) bool {
 	c := h.copy(backingqueue.ID(q.ID))
-	return q.Master != h.cfg.Self.Name || (c != nil && c.holdsMessages.Load())
+	return q.Master != h.cfg.Self.Name || (c != nil && c.counted.Load() > 0)
 }
 
 // removal describes the deletion of this master's queue by the broker, with the messages that the queue holds now.

@@ -5,8 +5,7 @@ import (
 )
 
 // reserveIsDismissible reports whether the queue has a reserve that must be ended before a purge, a deletion or a move of messages is
-// answered. The reserve consists of the copies that left while the queue could confirm nothing, and that may therefore continue it after an
-// outage. They still have the removed messages, and could bring them back.
+// answered. The copies in the reserve still have the removed messages, and could bring them back.
 func (c *queueCopy) reserveIsDismissible() bool {
 	return len(c.q.Reserve) > 0
 }

@@ -11,8 +11,7 @@ import (
 )
 
 // secondCopy finds a mirror for a master that is the only copy of its queue that is up, so that confirmed messages are still on two disks.
-// It may ask for a stand-in, a mirror in place of one that is away. A temporary stand-in gets only new messages, and a permanent one also
-// the backlog.
+// It may ask for a stand-in. A temporary stand-in gets only new messages, and a permanent one also the backlog.
 type secondCopy struct {
 	mastership.SecondCopyWait
 	// confirmedAlone is set from a confirm on one disk until a mirror is synchronised again.

@@ -116,7 +116,7 @@ func (h *Host) makeStale(q *state.Queue, doubted bool) {
 }
 
 // askForReadmission proposes ReadmitCopy for a copy that is no longer a member of its queue, unless the copy is empty. That command makes
-// the copy a holder, which keeps a place until the messages that the queue may lack have returned.
+// the copy a holder.
 func (c *queueCopy) askForReadmission() (asked bool, err error) {
 	if err := c.closeStore(); err != nil {
 		return false, err

@@ -14,9 +14,9 @@ import (
 	"warren/metadata/state"
 )
 
-// stall detects when a master's ring, the chain of mirrors through which it replicates, stops or slows down, and has the mirror that is to
-// blame dropped from the view (the members that are up). A look is one periodic check of the ring. There are two ways to remove a mirror:
-// leaveOut acts quickly, but only if the queue can spare the mirror, and drop acts after ha-mirror-timeout in any case.
+// stall detects when a master's ring stops or slows down, and has the mirror that is to blame dropped from the view. A look is one periodic
+// check of the ring. There are two ways to remove a mirror: leaveOut acts quickly, but only if the queue can spare the mirror, and drop
+// acts after ha-mirror-timeout in any case.
 type stall struct {
 	c             *queueCopy
 	ring          mastership.RingWatch // notices that the ring makes no progress, and finds the cause

@@ -36,7 +36,8 @@ func (c *queueCopy) countUsage() {
 	if c.replica != nil && c.q.Master == c.host.cfg.Self.Name {
 		held = footprint(c.replica.Store().Stats())
 	}
-	if held == c.counted {
+	counted := c.counted.Load()
+	if held == counted {
 		return
 	}
 	u := &c.host.usage
@@ -45,13 +46,12 @@ func (c *queueCopy) countUsage() {
 	if u.byVHost == nil {
 		u.byVHost = map[string]int64{}
 	}
-	if sum := u.byVHost[c.q.Vhost] + held - c.counted; sum != 0 {
+	if sum := u.byVHost[c.q.Vhost] + held - counted; sum != 0 {
 		u.byVHost[c.q.Vhost] = sum
 	} else {
 		delete(u.byVHost, c.q.Vhost)
 	}
-	c.counted = held
-	c.holdsMessages.Store(held > 0)
+	c.counted.Store(held)
 }
 
 // awaitInitialCount waits for the masters that a starting node has yet to open, so that their queues are not counted as empty.

@@ -152,7 +152,7 @@ func (r *Replica) applyBackfill(p *op) error {
 	if p.seq >= r.next {
 		return r.defect("a backfill names a position that was not given out")
 	}
-	err := r.insert(&backingqueue.Entry{Seq: p.seq, Ref: p.ref, Number: p.number, Message: p.msg})
+	_, err := (&intake{r: r}).put(&backingqueue.Entry{Seq: p.seq, Ref: p.ref, Number: p.number, Message: p.msg})
 	if errors.Is(err, errNoRoom) {
 		return nil
 	}

@@ -202,7 +202,7 @@ func TestRetrievalGoesOnWhilePositionsAreLeft(t *testing.T) {
 	g := askingMaster(t, 1, 3)
 	v := g.rep.retrievals[mB]
 	v.later = runsOf(7, 7)
-	g.must(g.rep.endFound(mB, v, 1))
+	g.must(g.rep.endFound(mB, v, 1, 0))
 	wantEqual(t, "retrievals", len(g.rep.retrievals), 1)
 }
 

@@ -36,6 +36,8 @@ type Gate interface {
 	// Admit is asked before each batch, whose size is estimated. Only a single large message makes that size exceed
 	// Limits.BatchBytes. After any verdict but Proceed, the owner calls SyncStep when the answer may have changed.
 	Admit(t Transfer, batchBytes int) Verdict
+	// Received says that a batch of so many bytes has come in a retrieval.
+	Received(t Transfer, bytes int)
 	// Buffer returns an empty buffer for a batch, and Recycle takes back a buffer that the link no longer needs.
 	Buffer() []byte
 	Recycle(buffer []byte)
@@ -45,6 +47,7 @@ type Gate interface {
 type openGate struct{}
 
 func (openGate) Admit(Transfer, int) Verdict { return Proceed }
+func (openGate) Received(Transfer, int)      {}
 func (openGate) Buffer() []byte              { return nil }
 func (openGate) Recycle([]byte)              {}
 

@@ -244,3 +244,5 @@ func TestMirrorWaitsForRoomForTheRefusedBatch(t *testing.T) {
 	p.ticks(noRoomRetryTicks)
 	p.finish()
 }
+
+func (g *testGate) Received(Transfer, int) {}

@@ -170,7 +170,7 @@ func TestLinkFailurePausesOnlyTheRetrievalFromItsMirror(t *testing.T) {
 	wantEqual(t, "paused", g.rep.retrievals[mB].paused, true)
 }
 
-func TestOnlyWantedMessagesOfAFoundAreStoredAndCounted(t *testing.T) {
+func TestOnlyWantedMessagesOfAFoundAreStored(t *testing.T) {
 	g := askingForSecond(t)
 	v := g.rep.retrievals[mC]
 	_, _, err := g.rep.drop(span(1, 2))
@@ -181,7 +181,7 @@ func TestOnlyWantedMessagesOfAFoundAreStoredAndCounted(t *testing.T) {
 		g.must(g.rep.storeFound(v, &e))
 	}
 	g.holds("after the Found", 2, 3)
-	wantEqual(t, "expected bytes", g.rep.transferFrom(mC, v).Bytes, uint64(6+g.rep.limits.BatchBytes))
+	wantEqual(t, "positions that have come back", v.batch, span(2, 3))
 }
 
 func TestDeletedCopyResignsOnceAndGivesItsStoreUp(t *testing.T) {

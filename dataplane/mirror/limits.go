@@ -25,9 +25,10 @@ type Limits struct {
 
 	// AheadBytes and AheadBatches limit the batches in flight to one mirror, because other queues' frames wait behind them on the link.
 	AheadBytes, AheadBatches int
-	// UnstoredBytes limits the bytes that one mirror was sent and does not have on disk, because other queues' syncs wait behind them.
+	// UnstoredBytes limits the bytes that one transfer has brought a copy and that are not on disk, because other queues' syncs wait behind
+	// them.
 	UnstoredBytes int
-	// StoreBytes and StoreBatches say after how much received data a mirror syncs its disk at once. For less, it lets the sync wait a
+	// StoreBytes and StoreBatches say after how much received data a copy syncs its disk at once. For less, it lets the sync wait a
 	// little.
 	StoreBytes, StoreBatches int
 	// SmallTransferBytes is the size up to which a transfer may use the slot that the node's scheduler reserves for small ones.

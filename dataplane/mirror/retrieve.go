@@ -22,19 +22,18 @@ import (
 // retrieval is the fetching of lost messages from one mirror. It lasts until the mirror has answered for all positions, or has left the
 // view.
 type retrieval struct {
-	rest   []backingqueue.Range // positions that were not answered yet, ascending
-	later  []backingqueue.Range // positions to ask for after rest, in any order
-	after  uint64               // the ring message that the mirror must have persisted before it is asked
-	asked  bool                 // a Want is under way
-	paused bool                 // paused until the next tick, because the link is down or this disk is full
-	queued bool                 // the next Want waits for other transfers
-	batch  []backingqueue.Range // positions stored from the Found that is being read
-	got    []backingqueue.Range // recovered positions that the other mirrors do not know of yet
+	rest      []backingqueue.Range // positions that were not answered yet, ascending
+	later     []backingqueue.Range // positions to ask for after rest, in any order
+	after     uint64               // the ring message that the mirror must have persisted before it is asked
+	asked     bool                 // a Want is under way
+	paused    bool                 // paused until the next tick, because the link is down or this disk has no room
+	lacksRoom bool                 // this disk has refused the last batch
+	queued    bool                 // the next Want waits for other transfers
+	batch     []backingqueue.Range // positions stored from the Found that is being read
+	got       []backingqueue.Range // recovered positions that the other mirrors do not know of yet
 
+	intake  intake
 	fetched uint64 // bytes received
-	// unstored is how many bytes have come since the last request for a sync. storing is the store's last change that this sync covers.
-	unstored int
-	storing  backingqueue.LSN
 }
 
 // retrieve asks a mirror for wanted messages that it may hold.
@@ -47,7 +46,7 @@ func (r *Replica) retrieve(m gm.Member, wanted []backingqueue.Range) {
 	}
 	v := r.retrievals[m]
 	if v == nil {
-		v = &retrieval{}
+		v = &retrieval{intake: intake{r: r}}
 		r.retrievals[m] = v
 		if r.recordedAsSynchronised(m) { // it has made no offer, so only its progress on the ring shows that it knows this master
 			v.after = r.term.last + uint64(len(r.term.outbox)) // the newest broadcast, sent or still waiting
@@ -89,13 +88,18 @@ func (r *Replica) resumeRetrievals() {
 	}
 }
 
-// sendWant sends a mirror the next Want, unless one is under way, the retrieval is paused, the mirror may not know this master
-// yet, this disk has yet to store what has come, or other transfers come first.
+// sendWant sends a mirror the next Want, unless one is under way, the retrieval is paused, the mirror may not know this master yet, this
+// disk has yet to store what has come or has no room, or the Gate holds the retrieval back.
 func (r *Replica) sendWant(m gm.Member, v *retrieval) {
-	if v.asked || v.paused || v.after > r.term.persisted || v.storing > r.q.Durable() {
+	v.intake.takeStored()
+	if v.asked || v.paused || v.after > r.term.persisted || r.limits.NoteReached("UnstoredBytes", v.intake.unstoredBytes >= r.limits.UnstoredBytes) {
 		return
 	}
-	v.queued = r.gate.Admit(r.transferFrom(m, v), 0) != Proceed
+	if v.lacksRoom = v.lacksRoom && !r.hasRoomAgain(); v.lacksRoom {
+		v.paused = true
+		return
+	}
+	v.queued = r.gate.Admit(r.transferFrom(m, v), r.limits.BatchBytes) != Proceed
 	if v.queued {
 		return
 	}
@@ -171,31 +175,36 @@ func (r *Replica) giver(node string, incarnation uint64, m *syncMessage) (gm.Mem
 	return gm.Member{}, nil
 }
 
-// storeFound stores a message of a Found at its old position, if it is still wanted. A full disk pauses the retrieval.
+// beginFound asks for room for a Found of so many bytes. Without room, the retrieval pauses, and asks for the same positions later.
+func (r *Replica) beginFound(from gm.Member, v *retrieval, m *syncMessage, bytes int) {
+	v.fetched += uint64(bytes)
+	r.gate.Received(r.transferFrom(from, v), bytes)
+	if m.count > 0 && v.intake.begin(bytes) != nil {
+		v.paused, v.lacksRoom = true, true
+	}
+}
+
+// storeFound stores a message of a Found at its old position, if it is still wanted.
 func (r *Replica) storeFound(v *retrieval, e *backingqueue.Entry) error {
 	if v.paused || !r.meta.lost.wants(e.Seq) {
 		return nil
 	}
-	_, err := r.q.Insert(*e)
-	switch {
-	case errors.Is(err, backingqueue.ErrExists):
-	case errors.Is(err, backingqueue.ErrFull):
-		v.paused = true
-	case err != nil:
-		return r.failed("store a message that was lost", err)
-	default:
-		v.batch = extend(v.batch, e.Seq)
-		size := len(e.Message.Body) + len(e.Message.Properties)
-		v.unstored, v.fetched = v.unstored+size, v.fetched+uint64(size)
+	stored, err := v.intake.put(e)
+	if errors.Is(err, errNoRoom) {
+		v.paused, v.lacksRoom = true, true
+		return nil
 	}
-	return nil
+	if stored {
+		v.batch = extend(v.batch, e.Seq)
+	}
+	return err
 }
 
 // endFound is called after the last message of a Found, which answers all positions up to to. It hands the stored messages to the
 // queue process, and asks for the rest. When the retrieval has ended or is paused, it tells the mirrors what was found.
-func (r *Replica) endFound(from gm.Member, v *retrieval, to uint64) error {
+func (r *Replica) endFound(from gm.Member, v *retrieval, to uint64, bytes int) error {
 	v.asked = false
-	if err := r.regainBatch(v); err != nil || r.role != Master {
+	if err := r.regainBatch(v, bytes); err != nil || r.role != Master {
 		return err
 	}
 	if v.paused {
@@ -216,7 +225,7 @@ func (r *Replica) endFound(from gm.Member, v *retrieval, to uint64) error {
 
 // regainBatch takes the messages of one Found off the account of lost messages, and makes them ready. Consumers are thus served while the
 // rest of a large backlog is on its way, and no more of it waits in memory than the disk takes in one sync.
-func (r *Replica) regainBatch(v *retrieval) error {
+func (r *Replica) regainBatch(v *retrieval, bytes int) error {
 	batch := v.batch
 	v.batch = nil
 	if !r.meta.lost.regain(batch) {
@@ -226,13 +235,7 @@ func (r *Replica) regainBatch(v *retrieval) error {
 	if err := r.saveMeta(); err != nil {
 		return err
 	}
-	if r.limits.NoteReached("UnstoredBytes", v.unstored >= r.limits.UnstoredBytes) {
-		// storing holds the next Want back until this sync has ended.
-		v.unstored, v.storing = 0, r.q.Last()
-		r.q.Sync()
-	} else {
-		r.q.SyncSoon()
-	}
+	v.intake.end(bytes)
 	r.term.events.Restored(batch)
 	return nil
 }

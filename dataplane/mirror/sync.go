@@ -217,8 +217,9 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 			if v == nil {
 				return false, nil
 			}
+			r.beginFound(from, v, m, len(payload))
 			take = func(e *backingqueue.Entry) error { return r.storeFound(v, e) }
-			end = func() error { return r.endFound(from, v, m.to) }
+			end = func() error { return r.endFound(from, v, m.to, len(payload)) }
 			return true, nil
 		}
 		return false, nil

@@ -1,13 +1,11 @@
 package mirror
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
 	"warren/dataplane/gm"
-	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -22,21 +20,13 @@ type incoming struct {
 	batch   uint64 // the number of the last batch that was received
 	to      uint64 // end position of the batch that is being read, or 0
 	stored  uint64 // the number of the newest batch that is on disk
-	storing []storing
-	asked   uint64 // the newest batch for which an immediate sync was requested
-	bytes   int    // bytes received since that request
+	intake  intake
 	// removed are the positions below the baseline that the master has removed since SyncStart. A batch in flight must not bring those
 	// messages back (mirroring.md, synchronisation).
 	removed *roaring64.Bitmap
 	// delivered are the positions below the baseline that the master has marked as delivered since SyncStart. A batch in flight may bring
 	// those messages without the mark.
 	delivered *roaring64.Bitmap
-}
-
-// storing is a batch that is not known to be on disk, with the store's last change for it.
-type storing struct {
-	batch uint64
-	lsn   backingqueue.LSN
 }
 
 // catchUp is a mirror's progress in getting the master's messages below its baseline. It lasts across synchronisations.
@@ -66,7 +56,7 @@ func (r *Replica) applySyncStart(sender gm.Member, p *op) {
 	}
 	r.incoming = &incoming{
 		master: sender, epoch: r.stream.epoch, id: p.number, offered: min(r.from, r.meta.baseline),
-		removed: roaring64.New(), delivered: roaring64.New(),
+		intake: intake{r: r}, removed: roaring64.New(), delivered: roaring64.New(),
 	}
 }
 
@@ -106,7 +96,7 @@ func (r *Replica) offerStep() (more bool) {
 		return false
 	}
 	// After a refusal for lack of room, the mirror refuses again without an offer until the disk has room.
-	if r.refused && !r.hasRoom() {
+	if r.refused && !r.hasRoomAgain() {
 		r.refuseForRoom()
 		return false
 	}
@@ -144,19 +134,15 @@ func (r *Replica) beginBatch(node string, incarnation uint64, m *syncMessage, by
 	if _, _, err := r.drop(m.gone); err != nil {
 		return false, err
 	}
-	r.refusedBytes = 0
-	if m.count > 0 && !r.mayFill(bytes) {
-		r.refusedBytes = bytes
-		return false, errNoRoom
+	if m.count > 0 {
+		if err := in.intake.begin(bytes); err != nil {
+			return false, err
+		}
 	}
 	// in.to must not be 0, which would mean that no batch is being read.
 	in.to, in.batch = max(m.to, 1), m.number
 	return true, nil
 }
-
-// errNoRoom ends a synchronisation for which this copy's disk has no room. The copy goes on applying the master's operations, whose
-// removals free space. The master begins another synchronisation after a while.
-var errNoRoom = errors.New("no room for a synchronisation")
 
 // refuseForRoom ends the synchronisation for which the disk has no room, and tells the master.
 func (r *Replica) refuseForRoom() {
@@ -164,20 +150,6 @@ func (r *Replica) refuseForRoom() {
 	r.incoming, r.refused, r.refusedIn = nil, true, in.epoch
 	m := syncMessage{kind: syncNoRoom, epoch: in.epoch, id: in.id}
 	r.env.SendSync(in.master, m.encode(), nil)
-}
-
-// probeBody stands for a batch when the disk is asked for room. It is never written.
-var probeBody [128 << 10]byte
-
-// hasRoom reports whether the disk would take a batch, so that a mirror that stays full is sent nothing.
-func (r *Replica) hasRoom() bool {
-	probe := backingqueue.Entry{Message: message.Message{Persistent: true, Body: probeBody[:min(len(probeBody), r.limits.BatchBytes)]}}
-	return r.mayFill(max(r.refusedBytes, len(probe.Message.Body))) && !errors.Is(r.q.Admit(probe), backingqueue.ErrFull)
-}
-
-// mayFill reports whether a synchronisation may add so many bytes to this copy's disk.
-func (r *Replica) mayFill(bytes int) bool {
-	return r.cfg.MayFill == nil || r.cfg.MayFill(bytes)
 }
 
 // storeBatchEntry stores an entry of a batch, unless it was removed since it was read.
@@ -189,23 +161,8 @@ func (r *Replica) storeBatchEntry(e *backingqueue.Entry) error {
 		return nil
 	}
 	e.Delivered = e.Delivered || r.incoming.delivered.Contains(e.Seq)
-	return r.insert(e)
-}
-
-// insert stores a message below the baseline that the master has sent. It fails with errNoRoom if the disk is full.
-func (r *Replica) insert(e *backingqueue.Entry) error {
-	if _, err := r.q.Insert(*e); errors.Is(err, backingqueue.ErrExists) {
-		return nil
-	} else if errors.Is(err, backingqueue.ErrFull) {
-		return errNoRoom
-	} else if err != nil {
-		return r.failed("store a synchronised message", err)
-	}
-	if r.unsent != nil {
-		r.unsent.Remove(e.Seq)
-	}
-	r.lacking.remove(backingqueue.Range{First: e.Seq, Last: e.Seq})
-	return nil
+	_, err := r.incoming.intake.put(e)
+	return err
 }
 
 // noteDamagedPositions is called at a new baseline. It remembers the positions that the disk has lost, which the master may send again.
@@ -236,8 +193,7 @@ func (r *Replica) dropUnrepairedPositions() error {
 	return err
 }
 
-// endBatch is called after the last entry of a batch. It asks the disk for a sync, at once if enough has gathered, and
-// acknowledges the batch.
+// endBatch is called after the last entry of a batch. It acknowledges the batch.
 func (r *Replica) endBatch(bytes int) {
 	in := r.incoming
 	if in == nil || in.to == 0 {
@@ -245,15 +201,7 @@ func (r *Replica) endBatch(bytes int) {
 	}
 	r.from = max(r.from, in.to)
 	in.to = 0
-	in.storing = append(in.storing, storing{in.batch, r.q.Last()})
-	in.bytes += bytes
-	l := r.limits
-	if l.NoteReached("StoreBytes", in.bytes >= l.StoreBytes) || l.NoteReached("StoreBatches", in.batch-in.asked >= uint64(l.StoreBatches)) {
-		in.bytes, in.asked = 0, in.batch
-		r.q.Sync()
-	} else {
-		r.q.SyncSoon() // other queues' transfers may wait until these bytes are stored, while this one waits for them
-	}
+	in.intake.end(bytes)
 	r.batchesStored()
 	r.ackBatches()
 }
@@ -261,14 +209,12 @@ func (r *Replica) endBatch(bytes int) {
 // batchesStored notes which batches have become durable, and reports whether there are new ones.
 func (r *Replica) batchesStored() (moved bool) {
 	in := r.incoming
-	if in == nil || len(in.storing) == 0 {
+	if in == nil {
 		return false
 	}
-	durable := r.q.Durable()
-	for len(in.storing) > 0 && in.storing[0].lsn <= durable {
-		in.stored, in.storing, moved = in.storing[0].batch, in.storing[1:], true
-	}
-	return moved
+	batches := in.intake.takeStored()
+	in.stored += uint64(batches)
+	return batches > 0
 }
 
 // ackBatches tells the master the last batch that this mirror has taken, and the last one that it has on disk.

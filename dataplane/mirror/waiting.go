@@ -10,7 +10,7 @@ type SyncState struct {
 	Node string
 	// Cause is a clause that says what the master waits for. It is "" if the next step is the master's.
 	Cause string
-	// NoRoom is the node of a mirror whose synchronisation waits for room on its disk, or "" if there is none.
+	// NoRoom is the node on whose disk a transfer waits for room, or "" if there is none.
 	NoRoom string
 	// Cancelled are the nodes of the mirrors that stay incomplete because an operator has cancelled their synchronisation.
 	Cancelled []string
@@ -26,6 +26,9 @@ func (r *Replica) SyncState() SyncState {
 	for _, m := range r.assignment.View.Members {
 		if j := r.joiners[m]; j.cancelled && !j.whole {
 			s.Cancelled = append(s.Cancelled, m.Node)
+		}
+		if v := r.retrievals[m]; v != nil && v.lacksRoom {
+			s.NoRoom = r.self.Node
 		}
 		cause, active := r.syncWaitCause(m)
 		if active && s.Cause == "" {
@@ -55,8 +58,10 @@ func (r *Replica) syncWaitCause(m gm.Member) (cause string, active bool) {
 	j, joins := r.joiners[m]
 	t := r.runs[m]
 	switch v := r.retrievals[m]; {
+	case v != nil && v.lacksRoom:
+		return "the master's disk has no room for the lost messages that the mirror holds; consumers make room", true
 	case v != nil && v.paused:
-		return "lost messages cannot be fetched from the mirror, because the link is down or the master's disk is full", true
+		return "lost messages cannot be fetched from the mirror, because the link is down", true
 	case v != nil && v.queued:
 		return "", false
 	case v != nil:

@@ -49,6 +49,12 @@ func (ts *transfers) Buffer() []byte { return ts.c.host.scheduler.Buffer() }
 // Recycle implements mirror.Gate.
 func (ts *transfers) Recycle(b []byte) { ts.c.host.scheduler.Recycle(b) }
 
+// Received implements mirror.Gate. The bytes that a master fetches count against the same limits as those that it sends.
+func (ts *transfers) Received(of mirror.Transfer, bytes int) {
+	t := ts.find(of)
+	ts.charge(t, t.sent+uint64(bytes))
+}
+
 // Admit implements mirror.Gate: it decides whether a transfer may send its next batch. If the transfer has to wait, the copy is woken when
 // the reason may be gone.
 func (ts *transfers) Admit(of mirror.Transfer, batchBytes int) mirror.Verdict {
@@ -66,9 +72,7 @@ func (ts *transfers) Admit(of mirror.Transfer, batchBytes int) mirror.Verdict {
 	case !running:
 		t.queued, t.before = true, before
 		return mirror.AwaitTurn
-	case of.Run == 0: // a retrieval, in which the mirror sends
-		return mirror.Proceed
-	case ts.full[protocol.NodeID{Name: t.mirror.Node, Incarnation: t.mirror.Incarnation}]:
+	case of.Run != 0 && ts.full[protocol.NodeID{Name: t.mirror.Node, Incarnation: t.mirror.Incarnation}]: // in a retrieval, the mirror sends
 		t.waitsFor = "room on the link to " + t.mirror.Node
 	case ts.waitsForNodeLimit(t, batchBytes):
 		t.waitsFor = "the limit of set_sync_throughput"
@@ -107,7 +111,7 @@ func (ts *transfers) urgency(t *transfer) scheduler.Urgency {
 	return scheduler.Replicated
 }
 
-// mayFill is mirror.Config.MayFill. A synchronisation stops short of the disk alarm, which would block the publishers of all queues.
+// mayFill is mirror.Config.MayFill. A transfer stops short of the disk alarm, which would block the publishers of all queues.
 // A queue that cannot confirm is exempt, because its publishers wait for the synchronisation.
 func (ts *transfers) mayFill(bytes int) bool {
 	return !ts.c.q.HasMinCopies() || ts.c.host.cfg.Store.CanSpare(int64(bytes))
@@ -116,7 +120,7 @@ func (ts *transfers) mayFill(bytes int) bool {
 // exceedsQueueLimit reports whether mirroring_sync_max_throughput forbids sending now.
 func (ts *transfers) exceedsQueueLimit(t *transfer) bool {
 	pace := ts.paces[t.mirror.Node]
-	if pace == nil || t.run == 0 {
+	if pace == nil {
 		return false
 	}
 	now, limit := time.Now(), ts.c.host.cfg.SyncMaxThroughput

@@ -208,7 +208,7 @@ func (s *State) reviveUnvouched(index uint64, q *Queue) {
 	if q.Status != QueueDown || len(q.LastSynchronised) > 0 || len(q.AwaitedNodes()) > 0 {
 		return
 	}
-	if !q.allowsUnsyncedPromotion(ReasonFailure) && !q.undeletedWithoutCopies() { // an undeleted queue without copies returns empty under any policy
+	if !q.AcceptsIncompleteCopy() {
 		return
 	}
 	members := q.membersByAge(MemberJoining)

@@ -4,7 +4,8 @@
 // It is pure: the time is an argument, and nothing here waits, reads or sends. Package queuehost asks it and carries out what
 // it decides.
 //
-// The main types are [Leases], [RingWatch] (a ring that stands still), [PeerMonitor] (silent and slow nodes), [MovePacer], [Recovery] and [RedeliveryTracker].
+// The main types are [Leases], [RingWatch] (a ring that stands still), [PeerMonitor] (silent and slow nodes), [MovePacer], [Recovery],
+// [Outage] (what a queue that is down waits for) and [RedeliveryTracker].
 //
 // # Terms
 //

@@ -122,7 +122,7 @@ func expectTable(t *testing.T, c *cluster.Cluster, prefix string, lossy, down []
 		}
 	}
 	for _, p := range down {
-		if n := logged(c, "level=ERROR", "queue="+prefix+".none."+p+" ", "queue is down until a synchronised copy returns"); n != 1 {
+		if n := logged(c, "level=ERROR", "queue="+prefix+".none."+p+" ", `msg="queue is down"`); n != 1 {
 			t.Errorf("%s: that the queue is down was logged %d times", p, n)
 		}
 	}

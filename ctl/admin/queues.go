@@ -187,6 +187,8 @@ type RingInfo struct {
 	Members    []RingMember `msgpack:"members" json:"members"` // in the order of the ring, then those outside of it
 	OnFailure  Successor    `msgpack:"on_failure" json:"on_failure"`
 	OnShutdown Successor    `msgpack:"on_shutdown" json:"on_shutdown"`
+	// Outage says what the queue waits for. It is nil unless the queue is down, and in the answers of release 0.8.0.
+	Outage *Outage `msgpack:"outage,omitempty" json:"outage,omitempty"`
 	// Recoverers are the nodes whose copies may restart a queue that is down.
 	Recoverers []string `msgpack:"recoverers" json:"recoverers"`
 	// AwaitedNodes are the nodes whose possibly incomplete copies the queue waits for, because its other copies are empty.

@@ -54,8 +54,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.ObjectName) (admin.RingI
 		ring.Ineffective = append(ring.Ineffective, fmt.Sprintf("Its setting '%s' has no effect: %s.", note.Argument, note.Reason))
 	}
 	ring.Ineffective = append(ring.Ineffective, a.policiesPassedOver(q)...)
-	// Recoverers are the nodes whose copies may restart a queue that is down. AwaitedNodes are the nodes whose possibly incomplete copies the
-	// queue waits for. LateMessages counts the lost messages that returned too late, and were quarantined.
+	ring.Outage = why.OutageOf(q, knowledge)
 	for _, p := range q.LastSynchronised {
 		ring.Recoverers = append(ring.Recoverers, p.Node)
 	}

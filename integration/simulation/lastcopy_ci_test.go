@@ -82,7 +82,7 @@ func TestStagedLastCopyIsLost(t *testing.T) {
 		says := func(text string) {
 			c.Eventually(10*time.Second, "why says: "+text, func() bool { return strings.Contains(leader.why(), text) })
 		}
-		says("it waits for an operator to promote one")
+		says("waits for an operator to promote a copy")
 		must(t, first.Connect().Close())
 		must(t, leader.promote())
 		leader.seesInSync(1)
@@ -139,7 +139,7 @@ func TestStagedPromotedMirrorHasLostItsDisk(t *testing.T) {
 		time.Sleep(time.Second)
 		mirror.wipe()
 		master.Kill()
-		c.logs("queue is down until a synchronised copy returns")
+		c.logs(`msg="queue is down"`)
 		master.ensure()
 		mirror.ensure()
 		c.Eventually(recovery, "the queue waits for an operator", func() bool { return strings.Contains(leader.why(), "waits for an operator") })

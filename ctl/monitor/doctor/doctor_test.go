@@ -219,14 +219,27 @@ func TestNamesStayArguments(t *testing.T) {
 	}
 }
 
-func TestDownQueueWaitsForItsLastMasterOnly(t *testing.T) {
-	f := healthy()
-	q := f.Outlook.Queues[0]
-	q.Status, q.Master, q.LastSynchronised = state.QueueDown, "c", []state.NodeIncarnation{{Node: "c"}, {Node: "b"}}
-	f.Cluster.Nodes[2].Status = "down"
-	got := Examine(f).Findings[0].Subjects[0].Detail
-	if !strings.Contains(got, "waits for its last master c;") || !strings.Contains(got, "the copy on b") {
-		t.Errorf("the queue %s", got)
+func TestDownQueuesShareOnlyWhatHoldsForAll(t *testing.T) {
+	downWith := func(complete ...state.NodeIncarnation) *state.Queue {
+		return &state.Queue{Status: state.QueueDown, Master: "c", LastSynchronised: complete, Members: []state.Member{
+			{Node: "b", State: state.MemberJoining, JoinIndex: 1}, {Node: "c", State: state.MemberAway, JoinIndex: 1},
+		}}
+	}
+	resumes, waits := downWith(state.NodeIncarnation{Node: "c"}, state.NodeIncarnation{Node: "b"}), downWith(state.NodeIncarnation{Node: "c"})
+	for _, tc := range []struct {
+		queues                []*state.Queue
+		detail, cause, remedy string
+	}{
+		{[]*state.Queue{resumes, resumes}, "continues by itself from the copy on b", "One synchronised copy is back", "Start c if you can."},
+		{[]*state.Queue{waits}, "waits for c,", "Every complete copy is on a node that is away", "Start c, with its volume mounted. If"},
+		{[]*state.Queue{resumes, waits, resumes}, "continues by itself", "No copy is master", "Start any node that a queue waits for"},
+	} {
+		f := healthy()
+		f.Outlook.Queues = tc.queues
+		got := Examine(f).Findings[0]
+		if !strings.HasPrefix(got.Subjects[0].Detail, tc.detail) || !strings.HasPrefix(got.Cause, tc.cause) || !strings.HasPrefix(got.Remedy, tc.remedy) {
+			t.Errorf("found %+v, want %q, %q and %q", got, tc.detail, tc.cause, tc.remedy)
+		}
 	}
 }
 

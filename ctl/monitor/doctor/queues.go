@@ -28,10 +28,26 @@ type queueTroubles struct {
 	//   - unmirrored: the queue has one copy by choice.
 	//   - noSpare: a confirm needs all copies.
 	down, refusing, heldUp, lost, held, recovered, unknown, oneDisk, short, unmirrored, noSpare subjects
+	// downCause and downRemedy hold for all queues in down.
+	downCause, downRemedy string
 	// absentHolders are the absent nodes that may have messages which the queues in held lack.
 	absentHolders []string
 	// needsSyncQueue means that a mirror on a running node waits for an operator to run sync_queue.
 	needsSyncQueue bool
+}
+
+// addDown records a queue that is down. The finding has the queues' own cause and remedy as far as all share them.
+func (t *queueTroubles) addDown(q *state.Queue, outage why.OutageText) {
+	if t.down.count == 0 {
+		t.downCause, t.downRemedy = outage.Cause, outage.Remedy
+	}
+	if t.downCause != outage.Cause {
+		t.downCause = why.NoMaster
+	}
+	if t.downRemedy != outage.Remedy {
+		t.downRemedy = "Start any node that a queue waits for, with its volume mounted. 'rabbitmqctl why' gives the remedy for each queue."
+	}
+	t.down.add(q.Vhost, q.Name, outage.Clause)
 }
 
 // addLoss records a queue that lacks messages. They do not count as lost while the queue has a holder, which is a copy that may still have
@@ -76,7 +92,7 @@ func (e *examination) queues() {
 		}
 		switch hindrance := health.ConfirmStallReason(q, known); {
 		case q.Status == state.QueueDown:
-			t.down.add(q.Vhost, q.Name, e.describeAwaited(q))
+			t.addDown(q, why.DescribeOutage(why.OutageOf(q, e.Cluster.Knowledge)))
 		case !e.Cluster.Knowledge.Stale && hindrance != "":
 			t.heldUp.add(q.Vhost, q.Name, hindrance)
 		case e.Cluster.Knowledge.Stale || !figures.Known:
@@ -142,38 +158,6 @@ func lossOf(f info.Figures) string {
 	return fmt.Sprint(f.Lost)
 }
 
-// describeAwaited says what a queue that is down waits for. LastSynchronised lists the copies that were synchronised when the queue went
-// down, and Fallback names an unsynchronised copy that takes over if none of them returns in time.
-func (e *examination) describeAwaited(q *state.Queue) string {
-	if node := q.Fallback(); node != "" {
-		return "waits for a complete copy; after warren.recovery_wait, the unsynchronised mirror on " + node + " is promoted instead"
-	}
-	running := e.nodesThat(info.Node.Running)
-	// Vouches means that the node's copy has all confirmed messages.
-	standsBy := func(p state.NodeIncarnation) bool { return slices.Contains(running, p.Node) && q.Vouches(p.Node) }
-	if i := slices.IndexFunc(q.LastSynchronised, standsBy); i >= 0 && !q.Type.ByMajority() && !slices.Contains(running, q.Master) {
-		return "waits for its last master " + q.Master + "; after warren.recovery_wait, the copy on " + q.LastSynchronised[i].Node +
-			" may go on instead"
-	}
-	// A queue that confirms by majority waits only for the members that are not back yet.
-	var nodes []string
-	for _, p := range q.LastSynchronised {
-		if m, ok := q.Member(p.Node); !ok || m.State == state.MemberAway || !q.Type.ByMajority() {
-			nodes = append(nodes, p.Node)
-		}
-	}
-	if len(nodes) == 0 && len(q.LastSynchronised) > 0 {
-		return "waits for a majority of its members"
-	}
-	if len(nodes) == 0 {
-		nodes = q.AwaitedNodes()
-	}
-	if len(nodes) == 0 {
-		return "waits for an operator to promote a copy"
-	}
-	return "waits for " + strings.Join(nodes, " or ")
-}
-
 // whyCommand returns the "rabbitmqctl why" command line for a queue.
 func (e *examination) whyCommand(s admin.Subject) string { return e.ctlAbout("why", s) }
 
@@ -181,8 +165,7 @@ func (e *examination) whyCommand(s admin.Subject) string { return e.ctlAbout("wh
 func (e *examination) reportOutages(t queueTroubles) {
 	e.addAbout(t.down, "queue is down", "queues are down", admin.Finding{
 		Kind: "queues_down", Severity: admin.SeverityCritical,
-		Cause:  "No copy on a running node is known to have all messages, so nobody can publish or consume.",
-		Remedy: "Start the nodes that they wait for, with their volumes mounted. If those are lost, 'rabbitmqctl promote' goes on from another copy.",
+		Cause: t.downCause, Remedy: t.downRemedy,
 	}, e.whyCommand)
 	e.addAbout(t.refusing, "queue confirms no publishes", "queues confirm no publishes", admin.Finding{
 		Kind: "queues_not_confirming", Severity: admin.SeverityCritical,

@@ -91,7 +91,7 @@ func Explain(queue admin.ObjectName, r admin.RingInfo) []Reason {
 		return all
 	}
 	if r.Status != "running" {
-		return append(all, Reason{Kind: Bad, Cure: &Remedy{Promote, ctl("promote", queue)}, Text: downPhrase(r)})
+		return append(all, outageReason(queue, r.Outage))
 	}
 	if r.Exclusive { // its client is connected to the master's node, and ends with it
 		return all
@@ -148,29 +148,6 @@ func kindOf(s admin.Successor) string {
 		return Warn
 	}
 	return OK
-}
-
-// downPhrase says what a queue that is down waits for. Recoverers are the nodes whose copies may restart the queue. AwaitedNodes are those with
-// possibly incomplete copies, for which the queue waits because its other copies are empty.
-func downPhrase(r admin.RingInfo) string {
-	down := "The queue is down: its last master was " + r.Master + ". "
-	if slices.ContainsFunc(r.Members, func(m admin.RingMember) bool { return m.Node == r.Master && m.State == "joining" }) {
-		down = "The queue is down. " // r.Master names a successor once the last master has been removed
-	}
-	if len(r.Recoverers) == 0 && len(r.AwaitedNodes) > 0 {
-		return down + "The copies that are up are empty, so it waits for " + strings.Join(r.AwaitedNodes, " or ") +
-			", or for an operator to promote an empty one."
-	}
-	if len(r.Recoverers) == 0 {
-		return down + "No copy is known to have all its messages, so it waits for an operator to promote one."
-	}
-	back := func(m admin.RingMember) bool { return m.State != "away" && slices.Contains(r.Recoverers, m.Node) }
-	if i := slices.IndexFunc(r.Members, back); i >= 0 && (r.Type == "quorum" || r.Type == "stream") {
-		return down + r.Members[i].Node + " is back, but the queue needs a majority of its members."
-	} else if i >= 0 && r.Members[i].State == "joining" {
-		return down + r.Members[i].Node + " is back, and continues it within warren.recovery_wait."
-	}
-	return down + "It can be recovered from the disk of " + strings.Join(r.Recoverers, " or ") + ", once that node is back."
 }
 
 // lossPhrase says how many messages the queue has lost, and how. LossEpoch is the epoch that began with the last promotion that cost
@@ -252,7 +229,8 @@ func memberPhrase(r admin.RingInfo, m admin.RingMember) string {
 	case m.Temporary:
 		return standInPhrase(m)
 	case m.State == "away":
-		if r.Mode == "exactly" && !slices.ContainsFunc(r.Members, func(o admin.RingMember) bool { return o.Replaces == m.Node }) {
+		replaced := slices.ContainsFunc(r.Members, func(o admin.RingMember) bool { return o.Replaces == m.Node })
+		if r.Mode == "exactly" && !replaced && r.Status != "down" { // only a master replaces a mirror
 			stands += "; after warren.mirror_replacement_delay a node without a copy takes its place, if there is one"
 		}
 		return "has a place, but is away: the node is " + m.NodeStatus + "; it comes back with what it has" + stands

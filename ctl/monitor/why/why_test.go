@@ -44,7 +44,7 @@ func textOf(all []Reason) string {
 func TestExplain(t *testing.T) {
 	r := ringOfThree()
 	down := r
-	down.Status, down.Recoverers = "down", []string{"a@h"}
+	down.Status, down.Outage = "down", &admin.Outage{Kind: "awaits_complete_copy", From: []string{"b@h"}, Awaited: []string{"a@h"}}
 	few := admin.RingInfo{
 		Policy: "ha", Mode: "exactly", Count: 3, Status: "running", Master: "a@h",
 		Members: []admin.RingMember{{Node: "a@h", NodeStatus: "running", State: "up", Synchronised: true}},
@@ -66,7 +66,7 @@ func TestExplain(t *testing.T) {
 		}},
 		{byHand, []string{"from before it joined; they are copied when someone asks for it, because ha-sync-mode is manual\n"}},
 		{back, []string{"b@h is a mirror that is being compared with the master\n"}},
-		{down, []string{"The queue is down: its last master was a@h. It can be recovered from the disk of a@h"}},
+		{down, []string{"it comes back with what it has\n", "The queue is down, and waits for a@h, because"}},
 		{few, []string{"has 3 copies, the master included", "Only 1 of them has a node to be on.", "If a@h fails: nobody is promoted"}},
 		{plain, []string{"Queue 'orders' is not mirrored: no policy applies to it."}},
 		{lost(7, false), []string{"7 messages were lost when a mirror was promoted that was not synchronised (last at the beginning of epoch 2)."}},
@@ -87,7 +87,7 @@ func TestExplain(t *testing.T) {
 
 func TestCures(t *testing.T) {
 	down := ringOfThree()
-	down.Status = "down"
+	down.Status, down.Outage = "down", &admin.Outage{Kind: "awaits_operator", From: []string{"b@h"}}
 	for _, tc := range []struct {
 		queue admin.ObjectName
 		r     admin.RingInfo

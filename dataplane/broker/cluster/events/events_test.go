@@ -70,7 +70,7 @@ func TestChanges(t *testing.T) {
 		{"again", func() { m.Mirror(id, "b") }, "queue.mirror.synchronised=b", "", `level=INFO msg="mirror is synchronised" peer=b`},
 		{"the master dies", func() { m.Must(down(self, 1)) }, "node.down queue.promoted", "", ""},
 		{"the last copy dies", func() { m.Must(down("b", 1)) }, "node.down=b queue.down=b", "",
-			`level=ERROR msg="queue is down until a synchronised copy returns" master=b synchronised=[b]`},
+			`level=ERROR msg="queue is down" master=b synchronised=[b]`},
 		{"both return", func() { m.Must(up(self, 2)); m.Must(up("b", 1<<10)) }, "node.up node.up=b", "", ""},
 		{"one restarts before it is missed", func() { m.Must(up("b", 1<<11)) }, "node.up=b", "", ""},
 		{"the last copy goes on", func() {
@@ -84,7 +84,7 @@ func TestChanges(t *testing.T) {
 		{"delete", func() { m.Must(&state.DeleteQueue{Vhost: "/", Name: "q"}) }, "queue.deleted", "queue_deleted", ""},
 		{"a node is forgotten", func() { m.Declare("only", "b"); m.Must(down("b", 1<<11)); m.Must(&state.ForgetNode{Node: "b"}) },
 			"queue.created=b node.down=b queue.down=b queue.deleted=b node.deleted=b", "",
-			`level=ERROR msg="queue is down until a synchronised copy returns" master=b synchronised=[b]` + "\n" +
+			`level=ERROR msg="queue is down" master=b synchronised=[b]` + "\n" +
 				`level=WARN msg="queue deleted: its only copy was on a node that was forgotten" peer=b`},
 		{"exchange", func() { m.Must(&state.DeclareExchange{Vhost: "/", Name: "e", Type: "direct"}) }, "exchange.created", "", ""},
 		{"no exchange", func() { m.Must(&state.DeleteExchange{Vhost: "/", Name: "e"}) }, "exchange.deleted", "", ""},

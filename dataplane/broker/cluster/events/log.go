@@ -70,7 +70,7 @@ func logQueue(log *slog.Logger, self string, leads func() bool, old, now *state.
 		for _, p := range now.LastSynchronised {
 			synchronised = append(synchronised, p.Node)
 		}
-		about().Error("queue is down until a synchronised copy returns", "master", now.Master, "synchronised", synchronised)
+		about().Error("queue is down", "master", now.Master, "synchronised", synchronised)
 	case old.Status == state.QueueDown && now.Status == state.QueueRunning && leads():
 		about().Info("queue is running again", "master", now.Master, "lossy", now.LastLossEpoch == now.Epoch)
 	}

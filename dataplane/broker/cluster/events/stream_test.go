@@ -48,7 +48,7 @@ func TestOneNodeSpeaks(t *testing.T) {
 	m.Must(down("b", 1))
 	logs("")
 	m.Must(down("c", 2))
-	logs(`a synchronised copy returns" by=` + self)
+	logs(`queue is down" by=` + self)
 	m.Must(up("c", 3))
 	m.Must(&state.RecoverQueue{Queue: q.ID, Epoch: m.Queue(q.ID).Epoch, Node: "c", Incarnation: 3})
 	logs(`queue is running again" by=` + self)

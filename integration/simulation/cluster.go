@@ -84,6 +84,8 @@ type Cluster struct {
 	began      time.Time
 	witness    witness
 	situations situations
+	fitness    *fitness
+	outages    *outageCheck // nil: the history does not check its outages
 	// gaveUpStop says that a node has ended without waiting for its goroutines. A real process takes them along, but here they need time
 	// to end by themselves.
 	gaveUpStop atomic.Bool
@@ -147,7 +149,7 @@ func (c *Cluster) addFar(nodes int) *Cluster {
 // build makes the machines, whose names have a prefix and a number.
 func (c *Cluster) build(prefix string, rng *rand.Rand) {
 	o := c.o
-	c.began, c.witness.situations = time.Now(), &c.situations
+	c.began, c.witness.situations, c.fitness = time.Now(), &c.situations, newFitness()
 	var peers []config.Peer
 	for i := range o.Nodes {
 		peers = append(peers, config.Peer{Node: fmt.Sprintf("rabbit@%s%d", prefix, i+1), Address: fmt.Sprintf("%s%d:25672", prefix, i+1)})
@@ -236,6 +238,7 @@ func (n *Node) Start() {
 
 // observe receives the changes of the node's metadata, on the goroutine of its state machine.
 func (n *Node) observe(index uint64, changes []state.Change) {
+	n.c.outages.observe(index, changes) // first, since it asks the witness about the time before this entry
 	n.c.witness.observe(index, changes)
 	if gate := n.stateMachineGate.Load(); gate != nil {
 		<-*gate

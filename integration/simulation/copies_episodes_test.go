@@ -248,7 +248,7 @@ func (h *copyHistory) masterIsDamaged(queue string) {
 
 func (h *copyHistory) nodeIsDrained(queue string) {
 	n := oneOf(h.rng, h.c.Nodes...)
-	defer h.secondDisks.disturb(n)()
+	defer h.c.fitness.disturb(n)()
 	mend := drain(n, h.rng)
 	time.Sleep(upTo(h.rng, time.Second))
 	h.setPolicy(queue)

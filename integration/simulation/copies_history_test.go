@@ -27,6 +27,7 @@ import (
 //  4. Every synchronisation ends, and the doctor reports one that stands still.
 //  5. No synchronised copy is deleted while the policy's number of others is missing (placements).
 //  6. A queue's count of lost messages is not too low, unless it is marked as unknown.
+//  7. Every outage of a queue ends as operators are told (outageCheck).
 
 var copiedQueues = []string{"qa", "qb", "qc"}
 
@@ -49,6 +50,7 @@ func playCopies(t *testing.T, sc *Scenario) {
 		DiskSize: 64 << 20, Flow: limits, JournalFileSize: 16 << 10 << (sc.Seed % 4),
 		Configure: func(c *config.Config) { c.DiskFree = config.Limit{Absolute: 4 << 20} },
 	})
+	c.checkOutages()
 	h := &copyHistory{
 		copyLedger: copyLedger{c: c, messages: map[string]*ledgerEntry{}, unanswered: map[string]int{}},
 		rng:        seeded(sc.Seed), plain: sc.Plain, secondDisks: c.checkSecondDisks(),
@@ -323,6 +325,7 @@ func (h *copyHistory) promote(queue string) {
 		if err != nil {
 			return err
 		}
+		h.c.outages.operatorPromotes(queue)
 		return admin.PromoteQueue.Do(ctx, a, plan)
 	})
 	h.c.Note(fmt.Sprintf("an operator promotes a copy of %s: %v", queue, err))
@@ -399,7 +402,9 @@ func (h *copyHistory) finish() {
 		h.judgeCount(q)
 	}
 	confirms := h.secondDisks.complaints()
-	for _, wrong := range slices.Concat(h.c.witness.placements.complaints(), confirms[:min(len(confirms), 1)], Confessions(h.c.log.text(), true)) {
+	for _, wrong := range slices.Concat(
+		h.c.witness.placements.complaints(), confirms[:min(len(confirms), 1)], h.c.outages.complaints(), Confessions(h.c.log.text(), true),
+	) {
 		h.c.t.Errorf("%s", wrong)
 	}
 }

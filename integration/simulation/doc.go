@@ -57,6 +57,8 @@
 //   - agreement.go, changes.go: all nodes apply the same log, and the operators' changes fit into one order.
 //   - placements.go, refills.go, second_disk.go, flushes.go: copies keep their places and are filled again, and a confirm means the disks
 //     that it should.
+//   - outages.go: a queue that is down continues as operators are told.
+//   - fitness.go: since when no fault has disturbed a node, for the checks that excuse a disturbed one.
 //   - copies.go, scrub.go: all copies are equal in the end, once the scrubber has found the damage.
 //   - limits.go, expenses.go: alarms block the publishers, and the use of memory, disks and the network stays within bounds.
 //   - truth.go: what the nodes report and forecast is true.

@@ -67,7 +67,8 @@ func emptyStage(t *testing.T, sc *Scenario) *stage {
 	case s.rots || sc.Nodes > 3 && sc.has(Destructive):
 		s.policies = s.policies[:2]
 	}
-	if sc.Kind == queuesKind { // only these histories tell the check about every fault
+	if sc.Kind == queuesKind { // only these histories tell the checks about every fault
+		c.checkOutages()
 		s.secondDisks = c.checkSecondDisks()
 		s.h.observe = func(e Event) { s.secondDisks.follow(s.t, e) }
 	}
@@ -320,7 +321,7 @@ func (s *stage) judge(missing []string) {
 	}
 	for _, wrong := range [][]string{
 		missing, s.c.witness.amend(s.t).Judge(events), s.secondDisks.complaints(), s.h.Complaints(), Unordered(s.h.Changes()),
-		Confessions(log, s.rots || s.plain),
+		s.c.outages.complaints(), Confessions(log, s.rots || s.plain),
 	} {
 		for _, w := range wrong[:min(len(wrong), 5)] {
 			s.c.t.Errorf("%s\n%s", w, wayOf(events, w))

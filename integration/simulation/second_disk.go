@@ -10,21 +10,12 @@ import (
 	"warren/metadata/state"
 )
 
-const (
-	// metadataDelay is how long a master may take to learn that a node has come up or that a policy has changed.
-	metadataDelay = time.Second
-	// aftermath is how long a node that keeps running may still be unusable after its fault was mended. TCP pauses
-	// before it retransmits, and the other nodes distrust a node whose links have lost packets.
-	aftermath = 15 * time.Second
-)
-
 // secondDiskCheck checks that a confirm means two disks whenever the policy and the running nodes allow a second one.
 //
 // A second disk is allowed if, from before the publish until the confirm, three conditions hold. The queue's policy asks
 // for a second copy. A majority of the nodes is fit, including the node that has the message. And another fit node may
-// carry a copy under that policy. A node is fit if its process runs, no fault disturbs it, and the metadata list it as
-// running and not drained. A node that has died is unfit at once, so the time that the cluster needs to notice the
-// death excuses nothing.
+// carry a copy under that policy. A node that has died is unfit at once (fitness), so the time that the cluster needs
+// to notice the death excuses nothing.
 type secondDiskCheck struct {
 	c       *Cluster
 	flushes *flushLog
@@ -32,8 +23,6 @@ type secondDiskCheck struct {
 
 	mu        sync.Mutex
 	published map[string]time.Time
-	faults    map[*Node]int       // how many faults disturb each node now
-	calmFrom  map[*Node]time.Time // when the aftermath of each node's last fault ends
 	wrong     []string
 }
 
@@ -41,36 +30,12 @@ type secondDiskCheck struct {
 func (c *Cluster) checkSecondDisks() *secondDiskCheck {
 	k := &secondDiskCheck{
 		c: c, flushes: newFlushLog(), settled: map[place]bool{},
-		published: map[string]time.Time{}, faults: map[*Node]int{}, calmFrom: map[*Node]time.Time{},
+		published: map[string]time.Time{},
 	}
 	for _, n := range c.Nodes {
 		n.disk.flushes = k.flushes
 	}
 	return k
-}
-
-// disturb makes nodes unfit until the returned function is called, and for the aftermath unless they were restarted
-// meanwhile. A nil check does nothing.
-func (k *secondDiskCheck) disturb(nodes ...*Node) (mended func()) {
-	if k == nil {
-		return func() {}
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	began := time.Now()
-	for _, n := range nodes {
-		k.faults[n]++
-	}
-	return func() {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		for _, n := range nodes {
-			k.faults[n]--
-			if r := n.latest.Load(); r.started.Before(began) {
-				k.calmFrom[n] = time.Now().Add(aftermath)
-			}
-		}
-	}
 }
 
 // publishing is called before a persistent message is sent.
@@ -92,7 +57,7 @@ func (k *secondDiskCheck) confirmed(name string, queues ...string) {
 		k.wrong = append(k.wrong, fmt.Sprintf("%s is confirmed, although no disk has synced it", name))
 		return
 	}
-	fit := slices.DeleteFunc(slices.Clone(k.c.Nodes), func(n *Node) bool { return !k.fitSince(n, published) })
+	fit := slices.DeleteFunc(slices.Clone(k.c.Nodes), func(n *Node) bool { return !n.fitSince(published) })
 	if len(disks) > 1 {
 		if len(fit) < len(k.c.Nodes) {
 			k.c.situations.reach(twoDisksDuringFault)
@@ -118,14 +83,6 @@ func (k *secondDiskCheck) confirmed(name string, queues ...string) {
 			}
 		}
 	}
-}
-
-// fitSince says whether a node has been fit without interruption from the given time until now.
-func (k *secondDiskCheck) fitSince(n *Node, from time.Time) bool {
-	r := n.latest.Load()
-	runningSince, running := k.c.witness.runningSince(n.Name())
-	return r != nil && r.ctx.Err() == nil && r.p.alive() && k.faults[n] == 0 && !k.calmFrom[n].After(from) &&
-		running && runningSince.After(r.started) && from.Sub(runningSince) >= metadataDelay
 }
 
 // allowsSecondCopy says whether a queue may have a mirror on the node.

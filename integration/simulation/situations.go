@@ -36,6 +36,9 @@ const (
 	undeletedWithLoss     = "an undeleted queue has a reported loss"
 )
 
+// outageEnded, followed by a mastership.OutageKind, is the situation in which an outage of that kind was checked.
+const outageEnded = "an outage ends as predicted: "
+
 // situationReached is the text of a line of the trace whose subject is a situation.
 const situationReached = "the situation is reached"
 

@@ -69,7 +69,7 @@ func (s *stage) strike(strike Strike) (mend func()) {
 	if f.Traits&Bearable != 0 {
 		disturbed = []*Node{n}
 	}
-	mended := s.secondDisks.disturb(disturbed...)
+	mended := s.c.fitness.disturb(disturbed...)
 	undo := f.Do(n, seeded(strike.Seed+1)) // foresee draws as often as the nodes log
 	if f.Traits&Destructive != 0 && (slices.Contains(s.policies, fewer) || slices.Contains(s.policies, plainTwo)) {
 		time.Sleep(time.Second) // if the other copy left before its promotion, the queue would wait for an operator

@@ -294,6 +294,7 @@ func (u *undeletions) promoteIfStranded(q *info.Queue) {
 		if err != nil {
 			return err
 		}
+		u.c.outages.operatorPromotes(plan.Name)
 		return admin.PromoteQueue.Do(ctx, node, plan)
 	})
 	u.c.Note(fmt.Sprintf("an operator promotes a copy of %s: %v", q.Name, err))

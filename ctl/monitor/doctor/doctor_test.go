@@ -237,7 +237,8 @@ func TestDownQueuesShareOnlyWhatHoldsForAll(t *testing.T) {
 		f := healthy()
 		f.Outlook.Queues = tc.queues
 		got := Examine(f).Findings[0]
-		if !strings.HasPrefix(got.Subjects[0].Detail, tc.detail) || !strings.HasPrefix(got.Cause, tc.cause) || !strings.HasPrefix(got.Remedy, tc.remedy) {
+		if !strings.HasPrefix(got.Subjects[0].Detail, tc.detail) || !strings.HasPrefix(got.Cause, tc.cause) ||
+			!strings.HasPrefix(got.Remedy, tc.remedy) {
 			t.Errorf("found %+v, want %q, %q and %q", got, tc.detail, tc.cause, tc.remedy)
 		}
 	}

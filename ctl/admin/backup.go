@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"warren/dataplane/broker/queues/contents"
 	"warren/dataplane/mirror/snapshot"
 	"warren/metadata/base/clock"
 	"warren/metadata/parameter"
@@ -193,10 +194,12 @@ type BackupQueue struct {
 	// cluster starts from old disks. LossEpoch is the epoch that began with the last promotion that cost messages, or 0.
 	Term      string `msgpack:"term"`
 	LossEpoch uint64 `msgpack:"loss_epoch"`
-	// Master and Mirrors are the copies that hold the whole queue. Behind counts the other copies that are up or joining.
+	// Master and Mirrors are the copies that hold all present messages. Behind counts the other copies that are up or joining.
 	Master  BackupCopy   `msgpack:"master"`
 	Mirrors []BackupCopy `msgpack:"mirrors"`
 	Behind  int          `msgpack:"behind"`
+	// Sources are the places from which messages may return to the queue. It is nil if there are none.
+	Sources *contents.Sources `msgpack:"sources,omitempty"`
 }
 
 // BackupCopy identifies one copy of a queue: its node, and the metadata index at which it joined.

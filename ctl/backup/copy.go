@@ -12,6 +12,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
+	queuecontents "warren/dataplane/broker/queues/contents"
 	"warren/dataplane/mirror/snapshot"
 )
 
@@ -45,8 +46,10 @@ type source struct {
 	from   uint64
 	left   uint64 // how many of survey.Held had left the queue when the cut marked its end
 	idle   bool   // the queue has passed nothing on during the cut
-	// lostBefore is the queue's losses at the first survey that reported any. These earlier losses do not make the backup partial.
+	// lostBefore is the queue's losses at the first survey that reported any. They make the backup partial only if they may return.
 	lostBefore *snapshot.Losses
+	// sourcesAfterCut is BackupQueue.Sources as of the end of the cut.
+	sourcesAfterCut *queuecontents.Sources
 
 	faults     int       // total so far; after each, another copy is read
 	failing    time.Time // since when every pass and cut has failed

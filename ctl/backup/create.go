@@ -308,7 +308,9 @@ func (c *backupJob) describe(b *archive.Backup) {
 			b.Missing = append(b.Missing, archive.MissingQueue{Name: name, Reason: reason})
 			continue
 		}
-		if lost := q.lost(); lost > 0 {
+		if reason := q.returningReason(); reason != "" {
+			b.Missing = append(b.Missing, archive.MissingQueue{Name: name, Reason: reason})
+		} else if lost := q.lost(); lost > 0 {
 			b.Missing = append(b.Missing, archive.MissingQueue{Name: name, Reason: fmt.Sprintf(
 				"%d messages are damaged on the cluster's disks or were lost in a failover, and no copy has them; "+
 					"the backup has all others", lost)})

@@ -136,6 +136,7 @@ func (c *backupJob) validateCut(ctx context.Context, b *archive.Backup, queues [
 	c.deleted = nil
 	for _, q := range queues {
 		record, exists := now[q.ID]
+		q.sourcesAfterCut = record.Sources
 		switch {
 		case !exists:
 			c.handleDeleted(q)

@@ -7,7 +7,9 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/analysis"
+	"warren/ctl/monitor/why"
 	"warren/dataplane/broker/bridge/protected"
+	"warren/dataplane/broker/queues/contents"
 	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/mirror/snapshot"
 	"warren/dataplane/storage/backingqueue"
@@ -131,8 +133,27 @@ func (a backupAdmin) backupQueues(ctx context.Context, _ admin.None) ([]admin.Ba
 	}
 	var queues []*state.Queue
 	var parameters []*state.Parameter
-	a.n.View(func(s *state.State) { queues, parameters = s.Queues(), s.AllParameters() })
-	return analysis.Queues(queues, parameters), nil
+	var nodes []*state.Node
+	a.n.View(func(s *state.State) { queues, parameters, nodes = s.Queues(), s.AllParameters(), s.Nodes() })
+	sources := map[uint64]*contents.Sources{}
+	var reports map[string]admin.NodeReport // gathered only if a queue has messages in quarantine
+	for _, q := range queues {
+		s := contents.SourcesOf(q, nodes)
+		if s.Quarantined > 0 {
+			if reports == nil {
+				reports = a.prober.Gather(ctx, a.prober.Members(), admin.ReportQuarantine)
+			}
+			s = s.WithKeepers(why.QuarantineKeepers(q, nodes, reports))
+		}
+		if s.ExpectMessages() || len(s.Unsearched) > 0 {
+			sources[q.ID] = new(s)
+		}
+	}
+	all := analysis.Queues(queues, parameters)
+	for i := range all {
+		all[i].Sources = sources[all[i].ID]
+	}
+	return all, nil
 }
 
 // lastBackup returns when the last complete backup was finished, in Unix seconds, or 0 if there was none.

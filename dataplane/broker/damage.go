@@ -9,6 +9,7 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/host/datadir"
+	"warren/dataplane/broker/queues/contents"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )
@@ -51,22 +52,30 @@ func openStore(cfg raftstore.Config, data *datadir.Dir, log *slog.Logger) (*raft
 
 // awaitsCopy implements session.Config.AwaitsCopy. It reports whether a queue has lost messages that another copy may still supply. That is
 // possible while a copy is unsynchronised, because such a copy has not been searched for them. In that case a master that does not answer
-// counts as having lost messages.
+// counts as having lost messages. Late copies and quarantined messages count too (package contents).
 func (inc *incarnation) awaitsCopy(ctx context.Context, q *state.Queue) (awaits bool, err error) {
 	node := sessionNode{inc}
 	if err := node.CatchUp(ctx); err != nil {
 		return false, err
 	}
+	var nodes []*state.Node
 	node.View(func(s *state.State) {
 		if now, ok := s.QueueByID(q.ID); ok {
 			q = now
 		}
+		nodes = s.Nodes()
 	})
+	sources := contents.SourcesOf(q, nodes)
+	// A running node gives quarantined messages back to an empty queue at once. If no node is away or at work, they are gone.
+	if q.GiveBackNode == nil && !slices.ContainsFunc(nodes, func(n *state.Node) bool { return !n.Status.Up() }) {
+		sources = sources.WithKeepers(nil)
+	}
 	unsearched := slices.ContainsFunc(q.Members, func(m state.Member) bool { return !m.Synchronised })
 	_, err = inc.node.Masters.Figures(ctx, []*state.Queue{q}, func(_ *state.Queue, f info.Figures) error {
-		// The queue waits in two cases. Either the master knows of lost messages (LostPositions), and some copy has not been searched or is
-		// being synchronised. Or the master has not answered (Known is false), and some copy has not been searched.
+		// A deletion distrusts even an unsynchronised copy that is in the view. Either the master knows of lost messages (LostPositions),
+		// and some copy is unsynchronised or being synchronised. Or the master has not answered, and some copy is unsynchronised.
 		awaits = f.LostPositions != "" && (unsearched || f.Syncing) || !f.Known && unsearched
+		awaits = awaits || contents.Of(sources, contents.AccountOf(f)).MayGrow()
 		return nil
 	})
 	return awaits, err

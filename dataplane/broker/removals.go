@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/cluster/removals"
+	"warren/dataplane/broker/queues/contents"
 	"warren/metadata/state"
 )
 
@@ -15,12 +16,13 @@ import (
 // countWait is how long a deletion waits for the masters to count the messages that it will remove, in addition to the round trip.
 const countWait = time.Second
 
-// countMessages asks the masters how many messages the queues hold. The count is incomplete if a master does not answer in time.
+// countMessages asks the masters how many messages the queues hold. The count is incomplete if a master does not answer in time, or
+// if messages may still return.
 func (n *Node) countMessages(ctx context.Context, queues []*state.Queue) (count removals.Count) {
 	ctx, cancel := context.WithTimeout(ctx, n.links.Timeout(countWait))
 	defer cancel()
-	_, _ = n.Masters.Figures(ctx, queues, func(_ *state.Queue, f info.Figures) error { // each queue gets a row, also without an answer
-		count = count.Plus(removals.Count{Messages: f.Messages, Incomplete: !f.Known})
+	_, _ = n.Masters.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error { // each queue gets a row, also without an answer
+		count = count.Plus(removals.Count{Messages: f.Messages, Incomplete: !f.Known || contents.OfQueue(q, nil, f).MayGrow()})
 		return nil
 	})
 	return count

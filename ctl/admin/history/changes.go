@@ -130,6 +130,10 @@ func (w *writer) queue(old, now *state.Queue) {
 	} else if lost {
 		add(Loss, now.Master, "queue '%s' continues from a copy on %s that was not synchronised: messages may be lost", now.Name, now.Master)
 	}
+	if now.LastLossEpoch < old.LastLossEpoch {
+		add(Return, old.Master, "the promotion of the copy of queue '%s' on %s was withdrawn, and has cost no messages", now.Name, old.Master)
+		w.events[len(w.events)-1].Reason = Withdrawn
+	}
 	for _, m := range now.Members {
 		was, _ := old.Member(m.Node)
 		if m.Node == now.Master {
@@ -177,6 +181,7 @@ func (w *writer) summarised() []Event {
 		QueueDown: "%d queues are down: %s had their masters, and no other copies may take over", QueueUp: "%d queues run again; their masters are on %s",
 		MirrorJoined: "mirrors of %d queues joined on %s", MirrorSynchronised: "the mirrors of %d queues on %s are synchronised",
 		MirrorDropped: "%d queues have no copy on %s any more, or dropped it",
+		Return:        "the promotions of the copies of %d queues on %s were withdrawn, and have cost no messages",
 		QueueDeleted:  "%d queues were deleted with their messages: their only copies were on %s",
 	}
 	var many []Event

@@ -26,6 +26,9 @@ type Event struct {
 	From    string `msgpack:"from,omitempty"`    // the node that had the queue's master before
 	Subject string `msgpack:"subject,omitempty"` // tells conditions of one kind apart, such as the resource of an alarm
 	Queues  int    `msgpack:"queues,omitempty"`  // how many queues a summary stands for; Queue is then empty
+	// Returned is set in an event of the kind Return. It counts the messages that have returned in the queue's life, and Subject is the
+	// queue's ID.
+	Returned uint64 `msgpack:"returned,omitempty"`
 }
 
 // Reason tells events of one kind apart.
@@ -44,6 +47,9 @@ const (
 	// ConditionBegan and ConditionEnded mark the start and the end of a condition: maintenance, an alarm, a pause, a failing shovel or link.
 	ConditionBegan Reason = "begins"
 	ConditionEnded Reason = "ends"
+	// Partly and Withdrawn are two of the ways in which a loss ends; see returns.go.
+	Partly    Reason = "partly"
+	Withdrawn Reason = "withdrawn"
 )
 
 // identity returns the fields that are equal in all reports of one event, from any node and any version.
@@ -67,7 +73,8 @@ const (
 	Maintenance        Kind = "maintenance" // a node entered or left maintenance
 	Promotion          Kind = "promotion"
 	Loss               Kind = "loss"
-	MessagesInDoubt    Kind = "doubt" // a copy has brought back messages that were possibly confirmed
+	MessagesInDoubt    Kind = "doubt"  // a copy has brought back messages that were possibly confirmed
+	Return             Kind = "return" // missing messages may still return, or have returned
 	QueueDown          Kind = "queue_down"
 	QueueUp            Kind = "queue_up"
 	MirrorJoined       Kind = "mirror_joined"
@@ -89,7 +96,7 @@ const (
 func Kinds() []Kind {
 	return []Kind{
 		NodeUp, NodeDown, Maintenance, Promotion, Loss, QueueDown, QueueUp, MirrorJoined, MirrorSynchronised, MirrorDropped, PolicyChange, Alarm,
-		QueueDeleted, Pause, Bridge, VHostDeleted, Certificate, Detour, Messages, MessagesInDoubt, Heartbeats,
+		QueueDeleted, Pause, Bridge, VHostDeleted, Certificate, Detour, Messages, MessagesInDoubt, Heartbeats, Return,
 	}
 }
 

@@ -122,7 +122,7 @@ func incidents(events []Event, scope string) []Incident {
 	events = slices.Clone(events)
 	slices.Reverse(events)
 	g := grouping{newest: map[cause]*draft{}, byIndex: map[uint64]*draft{}, byQueue: map[[2]string]queueEvent{}}
-	g.explained = map[Event]bool{}
+	g.explained, g.openLosses = map[Event]bool{}, map[[2]string][]*draft{}
 	var effects []Event
 	for _, e := range events {
 		// An operator's work on messages is no incident, and neither is the closing of a single client.
@@ -169,6 +169,8 @@ type grouping struct {
 	// nothing was lost.
 	explained map[Event]bool
 	byQueue   map[[2]string]queueEvent // each queue's last event that was not routine
+	// openLosses has, for each queue, the incidents with a loss whose story has not ended. The empty name stands for summaries.
+	openLosses map[[2]string][]*draft
 }
 
 // queueEvent is the time of a queue's event, and the incident to which it was assigned.
@@ -264,6 +266,9 @@ func (g *grouping) endConditions(e Event) {
 
 // addEffect adds an event about queues to the incident that caused it, or else to one without a cause.
 func (g *grouping) addEffect(e Event) {
+	if e.Kind == Return && g.addReturn(e) {
+		return
+	}
 	queue := [2]string{e.VHost, e.Queue}
 	d := cmp.Or(g.byIndex[e.Index], g.causeOf(e))
 	// A loss that the master has counted belongs to the incident of the queue's previous event, if that was recent.
@@ -281,6 +286,9 @@ func (g *grouping) addEffect(e Event) {
 		d = g.causeless
 	}
 	d.Events = append(d.Events, e)
+	if e.isLossOrDoubt() && !slices.Contains(g.openLosses[queue], d) {
+		g.openLosses[queue] = append(g.openLosses[queue], d)
+	}
 	if e.isLossOrDoubt() && d.ofNode() {
 		g.explained[e] = true
 	}

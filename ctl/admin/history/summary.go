@@ -19,6 +19,8 @@ func (d *draft) describe(lossNearby bool) {
 	case len(d.causes) == 0 && len(d.Events) == 1:
 		d.effects() // called only to raise the severity
 		sentences = []string{d.Events[0].Text}
+	case len(d.causes) == 0 && !slices.ContainsFunc(d.Events, func(e Event) bool { return e.Kind != Return }): // the log has dropped the loss
+		sentences = []string{d.Events[len(d.Events)-1].Text}
 	case len(d.causes) == 0:
 		sentences = []string{strings.Join(d.effects(), ", ")}
 	case d.ofNode():
@@ -157,28 +159,34 @@ func (d *draft) durationText() string {
 
 // effects returns clauses that count the affected queues, and raises the severity accordingly.
 func (d *draft) effects() (clauses []string) {
+	awaiting, whole := d.lossesEndingIn(ConditionBegan), d.lossesEndingIn(ConditionEnded)+d.lossesEndingIn(Withdrawn)
+	dropped := d.queues(MirrorDropped)
+	if len(d.causes) > 0 {
+		dropped = 0
+	}
 	for _, effect := range []struct {
-		kind      Kind
+		queues    int
 		one, many string
 		severity  Severity
 	}{
-		{Promotion, "moved", "moved", d.Severity},
-		{QueueDown, "went down", "went down", Critical},
-		{QueueUp, "came back", "came back", d.Severity},
-		{QueueDeleted, "was deleted with its messages", "were deleted with their messages", Critical},
-		{Loss, "lost messages or may have", "lost messages or may have", Critical},
-		{MessagesInDoubt, "had possibly confirmed messages quarantined", "had possibly confirmed messages quarantined", Warning},
-		{MirrorDropped, "lost a mirror", "lost a mirror", Warning},
+		{d.queues(Promotion), "moved", "moved", d.Severity},
+		{d.queues(QueueDown), "went down", "went down", Critical},
+		{d.queues(QueueUp), "came back", "came back", d.Severity},
+		{d.queues(QueueDeleted), "was deleted with its messages", "were deleted with their messages", Critical},
+		{d.queues(Loss) - awaiting - whole, "lost messages or may have", "lost messages or may have", Critical},
+		{d.queues(MessagesInDoubt), "had possibly confirmed messages quarantined", "had possibly confirmed messages quarantined", Warning},
+		{awaiting, "lacks messages that may still return", "lack messages that may still return", Critical},
+		{whole, "lacked messages only for a while", "lacked messages only for a while", Warning},
+		{dropped, "lost a mirror", "lost a mirror", Warning},
 	} {
-		n := d.queues(effect.kind)
-		if n == 0 || (effect.kind == MirrorDropped && len(d.causes) > 0) {
+		if effect.queues <= 0 {
 			continue
 		}
 		d.raiseSeverity(effect.severity)
 		if len(clauses) == 0 {
 			effect.one, effect.many = "queue "+effect.one, "queues "+effect.many
 		}
-		clauses = append(clauses, pluralise(n, effect.one, effect.many))
+		clauses = append(clauses, pluralise(effect.queues, effect.one, effect.many))
 	}
 	return clauses
 }
@@ -194,6 +202,9 @@ func (d *draft) queues(kind Kind) (n int) {
 		default:
 			named[[2]string{e.VHost, e.Queue}] = true
 		}
+	}
+	if kind == Loss { // each master also reports the loss that a summary stands for
+		return max(n, len(named))
 	}
 	return n + len(named)
 }

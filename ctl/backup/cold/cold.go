@@ -282,6 +282,9 @@ func copyQueue(ctx context.Context, w *archive.Writer, proof *evidence, q *archi
 	} else if proof.queues[q.ID] != nil {
 		lacks = proof.doubt(proof.queues[q.ID], copies)
 	}
+	if record := proof.queues[q.ID]; record != nil {
+		lacks = cmp.Or(proof.returningReason(record, copies, pieces), lacks)
+	}
 	for _, p := range pieces {
 		get := getterWithFallback(p.from, copies)
 		if unknown {

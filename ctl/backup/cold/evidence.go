@@ -5,8 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
 	"warren/dataplane/broker/cluster/offline"
+	"warren/dataplane/broker/queues/contents"
 	"warren/dataplane/mirror/snapshot"
 	"warren/metadata/state"
 )
@@ -22,6 +24,7 @@ const endUnknownReason = "it is not known whether later messages are missing: th
 type evidence struct {
 	dirs   []*dataDir // newest first
 	queues map[uint64]*state.Queue
+	nodes  []*state.Node
 	// lastDeclared is the ID of the newest queue.
 	lastDeclared uint64
 	// absentVoters names the Raft voters whose metadata are in no directory, if they are a majority. Such a majority may have continued without
@@ -33,7 +36,7 @@ type evidence struct {
 
 // newEvidence gathers the evidence from directories that are sorted newest first.
 func newEvidence(dirs []*dataDir) *evidence {
-	e := &evidence{dirs: dirs, queues: map[uint64]*state.Queue{}, absentVoters: absentMajority(dirs)}
+	e := &evidence{dirs: dirs, queues: map[uint64]*state.Queue{}, nodes: dirs[0].metadata.Nodes(), absentVoters: absentMajority(dirs)}
 	for _, q := range dirs[0].metadata.Queues() {
 		e.queues[q.ID] = q
 		e.lastDeclared = max(e.lastDeclared, q.ID)
@@ -137,6 +140,33 @@ func (e *evidence) doubt(q *state.Queue, copies []*queueCopy) string {
 		}
 	}
 	return reason
+}
+
+// returningReason says which messages could still have returned to the queue and are not in the pieces, or returns "". copies are sorted
+// newest first.
+func (e *evidence) returningReason(q *state.Queue, copies []*queueCopy, pieces []piece) string {
+	// The pieces have the lost messages of the copies that were read, and setAsideReason names the directories with quarantined messages.
+	wasRead := func(node string) bool {
+		return slices.ContainsFunc(e.dirs, func(d *dataDir) bool { return d.identity.Node == node })
+	}
+	var unread []string
+	for _, n := range e.nodes {
+		if !n.Witness && !wasRead(n.Name) {
+			unread = append(unread, n.Name)
+		}
+	}
+	s := contents.SourcesOf(q, e.nodes).WithKeepers(unread)
+	for _, nodes := range []*[]string{&s.Holders, &s.Unsearched, &s.Late} {
+		*nodes = slices.DeleteFunc(*nodes, wasRead)
+	}
+	account := backup.AccountOf(&copies[0].Survey)
+	for _, p := range pieces {
+		account.Lost -= min(account.Lost, p.positions.Intersect(copies[0].wanted).Count())
+	}
+	if c := contents.Of(s, account); c.MayGrow() {
+		return c.DescribeReturning() + "; add the data directory of each such node"
+	}
+	return ""
 }
 
 // isOutdatedDisk reports whether the newest metadata refer to a later state of the node's disk than the copy's, or to another disk.

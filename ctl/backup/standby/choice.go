@@ -100,7 +100,7 @@ func forcedCut(dir *archive.Dir, r *Record) (*Cut, error) {
 
 // needsPartialError is the refusal to take over with a cut that lacks queues.
 func (r *Record) needsPartialError() error {
-	return refuse("%s\nBring those queues back, or take over without their messages with --partial", lines(r.Problems))
+	return refuse("%s\nBring those queues or messages back, or take over without them with --partial", lines(r.Problems))
 }
 
 // requestedCut is the cut that the operator has asked for, or nil.

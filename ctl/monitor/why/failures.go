@@ -143,6 +143,18 @@ func DescribePendingGiveBack(q *state.Queue, reports map[string]admin.NodeReport
 	return "they return from " + JoinNames(nodes) + " by themselves as soon as the queue runs and has room, and no alarm is on"
 }
 
+// QuarantineKeepers returns the nodes that may give messages in doubt back to a queue without an operator: those that report such messages,
+// and those whose quarantine is unknown.
+func QuarantineKeepers(q *state.Queue, nodes []*state.Node, reports map[string]admin.NodeReport) (keepers []string) {
+	owed := func(set admin.QuarantineSet) bool { return set.Owed && inDoubt(q, set) }
+	for _, n := range nodes {
+		if r := reports[n.Name]; !n.Witness && (!r.HasResult(admin.ReportQuarantine) || slices.ContainsFunc(r.Quarantine, owed)) {
+			keepers = append(keepers, n.Name)
+		}
+	}
+	return keepers
+}
+
 // SalvageCommand returns the command line that republishes a queue's messages in doubt if they do not return by themselves, or "" if no
 // report has such messages. Several copies may have quarantined the same messages, so it picks the largest set.
 func SalvageCommand(q *state.Queue, reports map[string]admin.NodeReport) (command string) {

@@ -160,6 +160,8 @@ type Figures struct {
 	// InDoubt counts the lost messages that a copy offered too late, when its node came back. They may never have been confirmed to a
 	// publisher. KnownLost excludes them.
 	InDoubt uint64 `json:"-" msgpack:"in_doubt"`
+	// Regained counts the messages that have ever left Lost: they have returned to their positions, or were acknowledged or purged meanwhile.
+	Regained uint64 `json:"-" msgpack:"regained,omitempty"`
 	// LostPositions are where lost messages stood in the queue, as far as that is known: "13-20, 33".
 	LostPositions string `json:"messages_lost_positions" msgpack:"lost_positions"`
 	// RoomReserved counts the lost messages that another copy may still give back, if a length limit would drop them from a full queue.

@@ -31,15 +31,17 @@ type Survey struct {
 // Losses are the messages that a queue has lost in its life, and has not got back from another copy.
 type Losses struct {
 	Count uint64 `msgpack:"count"`
+	// More means that an unknown number of further messages is lost.
+	More bool `msgpack:"more,omitempty"`
 	// Positions may be fewer than Count, because a queue remembers only a limited number, and after a promotion they may be unknown.
 	Positions Set `msgpack:"positions"`
 }
 
 // LossesOf returns what a copy knows of its queue's losses. It is called by the copy's owner.
 func LossesOf(r *mirror.Replica) *Losses {
-	count, _ := r.Losses()
+	count, more := r.Losses()
 	positions, _ := r.Recoverable()
-	return &Losses{Count: count, Positions: Union(positions)}
+	return &Losses{Count: count, More: more, Positions: Union(positions)}
 }
 
 // RequeueCounts are pairs of a position and how often its message was given back, by ascending position.

@@ -166,6 +166,7 @@ func (r *Recorder) recordSeries() {
 		}
 		now := int64(r.n.Time())
 		r.sampleAll(now, sampler)
+		r.noteReturns()
 		r.clientSeries.Sweep(now, func(series.Key) bool { return false })
 		if time.Since(swept) >= sweepInterval {
 			r.past.Series.Sweep(now, r.exists)

@@ -172,5 +172,5 @@ func (s *Service) prepareOwned(ctx context.Context, q *state.Queue) removals.Cou
 	c := s.cfg.Queues.NewInternalChannel(nil)
 	defer c.Close(ctx)
 	contents, err := c.PrepareDelete(ctx, s.proxy(q), false, false) // the queue is deleted even if its master does not answer
-	return countOf(contents, err == nil)
+	return countOf(q, contents, err == nil)
 }

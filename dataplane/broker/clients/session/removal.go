@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/contents"
 	"warren/dataplane/broker/queues/queueproxy"
 	"warren/dataplane/door"
 	"warren/dataplane/queue/protocol"
@@ -84,7 +85,7 @@ func (s *Service) DeleteQueue(ctx context.Context, q *state.Queue, d Deletion) (
 // conditions, and takes no more messages while the metadata decide. A queue that is down can be deleted too, but not with IfEmpty,
 // since nobody can check that. IfEmpty also fails while another copy may still bring lost messages back.
 func (s *Service) deleteQueue(ctx context.Context, c *queueproxy.Channel, q *state.Queue, d Deletion) (messages uint64, counted bool, err error) {
-	if d.IfEmpty && len(q.Members) > 1 && q.Status != state.QueueDown {
+	if d.IfEmpty && (len(q.Members) > 1 || len(q.LateCopies) > 0 || q.LateMessages() > 0) && q.Status != state.QueueDown {
 		// Depth waits for a master, which knows whether messages are missing
 		if ready, _, err := c.Depth(ctx, s.proxy(q)); err == nil && ready == 0 {
 			if err := s.refuseIfIncomplete(ctx, q); err != nil {
@@ -92,10 +93,10 @@ func (s *Service) deleteQueue(ctx context.Context, c *queueproxy.Channel, q *sta
 			}
 		}
 	}
-	var contents queueproxy.Contents
+	var held queueproxy.Contents
 	prepared := false
 	if q.Status != state.QueueDown {
-		contents, err = c.PrepareDelete(ctx, s.proxy(q), d.IfUnused, d.IfEmpty)
+		held, err = c.PrepareDelete(ctx, s.proxy(q), d.IfUnused, d.IfEmpty)
 		if err != nil && !errors.Is(err, protocol.ErrDown) {
 			return 0, false, err
 		}
@@ -105,13 +106,13 @@ func (s *Service) deleteQueue(ctx context.Context, c *queueproxy.Channel, q *sta
 		return 0, false, door.Errorf(door.PreconditionFailed,
 			"queue '%s' in vhost '%s' is down: cannot check whether it is empty", q.Name, q.Vhost)
 	}
-	end, removal := state.DeleteQueue{Owner: d.owner, Permanent: d.Permanent}, queueDeletion(q, d.By, countOf(contents, prepared))
+	end, removal := state.DeleteQueue{Owner: d.owner, Permanent: d.Permanent}, queueDeletion(q, d.By, countOf(q, held, prepared))
 	if s.cfg.DeletionRecord != nil && q.CanBeUndeleted() && d.mayBeMistake(removal.Count) {
 		end.Keep = s.cfg.DeletionRecord(&removal)
 	}
 	err = s.proposeDeletion(ctx, c, q, end, prepared)
 	s.cfg.Removals.RecordOutcome(removal, err)
-	return contents.Ready, prepared, deletionRefusal(err)
+	return held.Ready, prepared, deletionRefusal(err)
 }
 
 // DeleteExpired deletes a queue whose master has found it unused, and returns how many ready messages the queue held.
@@ -119,17 +120,17 @@ func (s *Service) deleteQueue(ctx context.Context, c *queueproxy.Channel, q *sta
 func (s *Service) DeleteExpired(ctx context.Context, q *state.Queue) (messages uint64, err error) {
 	c := s.cfg.Queues.NewInternalChannel(nil)
 	defer c.Close(ctx)
-	contents, err := c.PrepareExpiry(ctx, s.proxy(q))
+	held, err := c.PrepareExpiry(ctx, s.proxy(q))
 	if err != nil {
 		return 0, err
 	}
 	err = s.proposeDeletion(ctx, c, q, state.DeleteQueue{Expired: true}, true)
 	if err == nil {
 		s.cfg.Removals.Record(removals.Removal{
-			Kind: removals.QueueExpired, VHost: q.Vhost, Queue: q.Name, By: removals.Broker, Count: countOf(contents, true),
+			Kind: removals.QueueExpired, VHost: q.Vhost, Queue: q.Name, By: removals.Broker, Count: countOf(q, held, true),
 		})
 	}
-	return contents.Ready, deletionRefusal(err)
+	return held.Ready, deletionRefusal(err)
 }
 
 // proposeDeletion removes q from the metadata, and returns the error of Node.Propose. If the proposal fails and the master was prepared
@@ -178,13 +179,13 @@ func (c *topology) deleteExchange(ctx context.Context, cmd *state.DeleteExchange
 	}
 	at := s.proxy(own)
 	counting, cancel := context.WithTimeout(ctx, ownQueueWait)
-	contents, uncounted := c.queues.PrepareDelete(counting, at, false, false)
+	held, uncounted := c.queues.PrepareDelete(counting, at, false, false)
 	cancel()
 	_, err := c.propose(ctx, cmd)
 	if err != nil && uncounted == nil {
 		c.queues.AbortDelete(at)
 	}
-	removal := queueDeletion(own, c.sess.actor(), countOf(contents, uncounted == nil))
+	removal := queueDeletion(own, c.sess.actor(), countOf(own, held, uncounted == nil))
 	removal.Detail = "its exchange was deleted"
 	s.cfg.Removals.RecordOutcome(removal, err)
 	return err
@@ -194,7 +195,8 @@ func queueDeletion(q *state.Queue, by removals.Actor, count removals.Count) remo
 	return removals.Removal{Kind: removals.QueueDeleted, VHost: q.Vhost, Queue: q.Name, By: by, Count: count}
 }
 
-// countOf returns how many messages go with a queue. answered says whether the queue's master has reported its contents.
-func countOf(contents queueproxy.Contents, answered bool) removals.Count {
-	return removals.Count{Messages: contents.Ready + contents.Unacked, Incomplete: !answered}
+// countOf returns how many messages go with a queue. answered says whether the queue's master has reported what it holds. The
+// count is incomplete if messages may still return, so such a queue is kept for an undeletion although it looks empty.
+func countOf(q *state.Queue, held queueproxy.Contents, answered bool) removals.Count {
+	return removals.Count{Messages: held.Ready + held.Unacked, Incomplete: !answered || contents.SourcesOf(q, nil).ExpectMessages()}
 }

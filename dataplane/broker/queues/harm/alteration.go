@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/contents"
 	"warren/dataplane/exchange/loss"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
@@ -50,14 +51,46 @@ func (a Alteration) Evaluate() (refusals, warnings []string) {
 type risk struct{ what, remedy string }
 
 // Backlog returns the messages that the new length limits would meet. If the limits or the fate of the excess change, that includes the
-// messages that consumers hold, which come back when the consumers are restarted with the new declaration.
+// messages that consumers hold, which come back when the consumers are restarted with the new declaration. It then also includes
+// the missing messages that may still return.
 func (a Alteration) Backlog() loss.Amount {
-	f, before, after := a.Figures, declare.SettingsFromRecord(a.Before), declare.SettingsFromRecord(a.After)
-	stricter := tighter(before.MaxLength, after.MaxLength) || tighter(before.MaxBytes, after.MaxBytes)
-	if stricter || before.Overflow != after.Overflow || changesDeadLetters(before.DeadLetters, after.DeadLetters) {
-		return loss.Amount{Messages: int64(f.Messages), Bytes: int64(f.MessageBytes)}
+	f := a.Figures
+	if a.changesExcess() {
+		return loss.Amount{Messages: int64(f.Messages), Bytes: int64(f.MessageBytes)}.Plus(returningToHead(a.Before, f))
 	}
 	return loss.Amount{Messages: int64(f.MessagesReady + f.MessagesDelayed), Bytes: int64(f.MessageBytesReady)}
+}
+
+// changesExcess reports whether the length limits become stricter, or the messages beyond them get another fate.
+func (a Alteration) changesExcess() bool {
+	before, after := declare.SettingsFromRecord(a.Before), declare.SettingsFromRecord(a.After)
+	stricter := tighter(before.MaxLength, after.MaxLength) || tighter(before.MaxBytes, after.MaxBytes)
+	return stricter || before.Overflow != after.Overflow || changesDeadLetters(before.DeadLetters, after.DeadLetters)
+}
+
+// backlogReturns reports whether the Backlog includes messages that may still return.
+func (a Alteration) backlogReturns() bool {
+	return a.changesExcess() && returningToHead(a.Before, a.Figures).Messages > 0
+}
+
+func (a Alteration) contents() contents.Contents {
+	return contents.OfQueue(a.Before, a.Nodes, a.Figures)
+}
+
+// withReturning adds the messages that may still return, if there are any, to a risk for the queue's present messages.
+func (a Alteration) withReturning(r risk) risk {
+	if c := a.contents(); c.MayGrow() {
+		return risk{r.what + ", and " + c.DescribeReturning(), c.Remedy() + ", " + r.remedy}
+	}
+	return r
+}
+
+// upTo words a predicted number of messages.
+func upTo(messages int64) string {
+	if messages >= loss.Unbounded/2 { // what is left of an unknown number after a limit has taken its share
+		return "an unknown number of"
+	}
+	return fmt.Sprint("up to ", messages)
 }
 
 // losses lists the messages that the new limits would drop.
@@ -71,10 +104,18 @@ func (a Alteration) losses() (risks []risk) {
 	for _, l := range a.Overflow.Risks() {
 		what := fmt.Sprintf("its length limit would drop up to %d of its %d messages", l.Messages, a.Backlog().Messages)
 		what += ifGivenBack(int64(a.Figures.MessagesUnacknowledged))
-		if l.Queue.Name != a.After.Name {
-			what = fmt.Sprintf("up to %d messages beyond its length limit would be lost as dead letters at queue '%s'", l.Messages, l.Queue.Name)
+		if a.backlogReturns() {
+			what = fmt.Sprintf("its length limit would drop %s messages", upTo(l.Messages))
 		}
-		risks = append(risks, risk{what, "let the consumers work the backlog off, choose a higher limit, use x-overflow=reject-publish"})
+		if l.Queue.Name != a.After.Name {
+			what = fmt.Sprintf("%s messages beyond its length limit would be lost as dead letters at queue '%s'", upTo(l.Messages), l.Queue.Name)
+		}
+		r := risk{what, "let the consumers work the backlog off, choose a higher limit, use x-overflow=reject-publish"}
+		if a.backlogReturns() {
+			r.what += fmt.Sprintf(": it has %d now", a.Figures.Messages)
+			r = a.withReturning(r)
+		}
+		risks = append(risks, r)
 	}
 	return risks
 }
@@ -101,11 +142,11 @@ func (a Alteration) weakenings() (risks []risk) {
 		})
 	}
 	risks = append(risks, a.deadLetterRisks(before, after)...)
-	if tighter(before.Expires, after.Expires) && a.Figures.Consumers == 0 && !holdsNothing(a.Figures) {
-		risks = append(risks, risk{
+	if tighter(before.Expires, after.Expires) && a.Figures.Consumers == 0 && !holdsNothing(a.Before, a.Figures) {
+		risks = append(risks, a.withReturning(risk{
 			fmt.Sprintf("it has no consumer, so it would expire with its %d messages after %d ms", a.Figures.Messages, after.Expires.Value),
 			"start a consumer first",
-		})
+		}))
 	}
 	return risks
 }
@@ -120,9 +161,9 @@ func (a Alteration) deadLetterRisks(before, after declare.Settings) []risk {
 	case losesRoute && after.DeadLetters.On:
 		what := fmt.Sprintf("its dead letters would be dropped, because exchange '%s' has no route for some or all of them", after.DeadLetters.Exchange)
 		return []risk{{what, "declare and bind their target first"}}
-	case losesRoute && f.Messages > 0: // any message may have a time to live of its own
+	case losesRoute && (f.Messages > 0 || a.contents().MayGrow()): // any message may have a time to live of its own
 		what := fmt.Sprintf("those of its %d messages that expire or are rejected would be dropped instead of dead-lettered", f.Messages)
-		return []risk{{what, "keep the dead letter exchange until these messages have left"}}
+		return []risk{a.withReturning(risk{what, "keep the dead letter exchange until these messages have left"})}
 	}
 	return nil
 }
@@ -192,7 +233,7 @@ func (a Alteration) consequences() (notes []string) {
 		"a message that exceeds the delivery limit is dropped, because the queue has no dead letter exchange")
 	note(after.Expires.Set || a.After.AutoDelete, "if the queue is deleted automatically, the next client declares it again in its own way")
 	for _, v := range a.Overflow.Inflows {
-		note(v.From.Name == a.After.Name, "up to %d messages beyond its length limit go to queue '%s' as dead letters", v.Messages, v.Queue.Name)
+		note(v.From.Name == a.After.Name, "%s messages beyond its length limit go to queue '%s' as dead letters", upTo(v.Messages), v.Queue.Name)
 	}
 	note(after.Overflow != queue.DropHead && a.isFull(after), "it is full under its new limit, and refuses publishes until it is shorter")
 	return append(notes, a.withoutEffect()...)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/exchange/loss"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
 )
@@ -34,10 +35,10 @@ func expiresSooner(was, now *state.Queue) bool {
 // for each queue that the change Shortens. Unlike for Alteration.Evaluate, the Figures may be unknown.
 func Excess(all []*Alteration) (warnings []string) {
 	dropped, deadLettered := map[string]int64{}, map[string]int64{}
-	var unknown, streams, expiring []string
+	var unknown, streams, expiring, incomplete []string
 	var backlog, held int64
 	for _, a := range all {
-		backlog += a.Backlog().Messages
+		backlog = min(backlog+a.Backlog().Messages, loss.Unbounded)
 	}
 	for _, a := range all {
 		switch {
@@ -45,7 +46,7 @@ func Excess(all []*Alteration) (warnings []string) {
 			unknown = append(unknown, a.After.Name)
 		case a.After.Type == state.Stream && len(a.losses()) > 0:
 			streams = append(streams, a.After.Name)
-		case expiresSooner(a.Before, a.After) && a.Figures.Consumers == 0 && !holdsNothing(a.Figures):
+		case expiresSooner(a.Before, a.After) && a.Figures.Consumers == 0 && !holdsNothing(a.Before, a.Figures):
 			expiring = append(expiring, a.After.Name)
 		}
 		risks := a.Overflow.Risks()
@@ -54,6 +55,9 @@ func Excess(all []*Alteration) (warnings []string) {
 		}
 		if len(risks) > 0 {
 			held += int64(a.Figures.MessagesUnacknowledged)
+		}
+		if len(risks)+len(a.Overflow.Inflows) > 0 && a.backlogReturns() {
+			incomplete = append(incomplete, a.After.Name)
 		}
 		for _, v := range a.Overflow.Inflows {
 			if v.From.Name == a.After.Name {
@@ -66,6 +70,10 @@ func Excess(all []*Alteration) (warnings []string) {
 	}
 	if len(deadLettered) > 0 {
 		warnings = append(warnings, "the new length limit dead-letters "+messagesByQueue(deadLettered, "to"))
+	}
+	if len(incomplete) > 0 {
+		warnings = append(warnings, "that includes the missing messages that may still return to "+firstOf("queue", incomplete)+
+			"; lift the limit before they do")
 	}
 	if len(streams) > 0 {
 		warnings = append(warnings, "the new retention may drop old messages from "+firstOf("stream", streams))
@@ -96,12 +104,12 @@ func messagesByQueue(messages map[string]int64, preposition string) string {
 	var total int64
 	var shares []string
 	for i, name := range names {
-		total += messages[name]
+		total = min(total+messages[name], loss.Unbounded)
 		if i < maxNamedExcess {
-			shares = append(shares, fmt.Sprintf("%d %s '%s'", messages[name], preposition, name))
+			shares = append(shares, fmt.Sprintf("%s %s '%s'", shareOf(messages[name]), preposition, name))
 		}
 	}
-	amount := fmt.Sprintf("up to %d messages", total)
+	amount := upTo(total) + " messages"
 	if total == 1 {
 		amount = "1 message"
 	}
@@ -112,6 +120,11 @@ func messagesByQueue(messages map[string]int64, preposition string) string {
 		shares = append(shares, "…")
 	}
 	return fmt.Sprintf("%s %s %d queues (%s)", amount, preposition, len(names), strings.Join(shares, ", "))
+}
+
+// shareOf words one queue's part of a predicted number of messages.
+func shareOf(messages int64) string {
+	return strings.TrimSuffix(strings.TrimPrefix(upTo(messages), "up to "), " of")
 }
 
 // firstOf names the first of some queues, and counts the others.

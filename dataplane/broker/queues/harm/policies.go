@@ -5,19 +5,37 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/contents"
+	"warren/dataplane/exchange/loss"
 	"warren/dataplane/queue"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
 // holdsNothing reports whether a queue is known to be empty. That includes waiting dead letters, which a classic queue does not count among
-// its messages.
-func holdsNothing(f info.Figures) bool { return f.Known && f.Messages+f.MessagesDLX == 0 }
+// its messages, and messages that may still return.
+func holdsNothing(q *state.Queue, f info.Figures) bool {
+	return f.Known && f.Messages+f.MessagesDLX == 0 && !contents.OfQueue(q, nil, f).MayGrow()
+}
+
+// returningToHead returns the messages that may return to their old positions, where a length limit drops them first. The queue does not
+// know their sizes. Messages from quarantine do not count, because they wait for room.
+func returningToHead(q *state.Queue, f info.Figures) loss.Amount {
+	s := contents.SourcesOf(q, nil)
+	switch c := contents.Of(contents.Sources{Holders: s.Holders, Unsearched: s.Unsearched}, contents.AccountOf(f)); {
+	case !f.Known || !c.MayGrow(): // the callers treat unknown figures by themselves
+		return loss.Amount{}
+	case c.Unknown:
+		return loss.Amount{Messages: loss.Unbounded, Bytes: loss.Unbounded}
+	default:
+		return loss.Amount{Messages: int64(c.Missing), Bytes: loss.Unbounded}
+	}
+}
 
 // PolicyEffects says how a change of policy, which turns the record was into q, would drop or endanger messages. It returns the empty string
 // if the change is harmless. f are the figures of the queue's master.
 func PolicyEffects(s *state.State, was, q *state.Queue, f info.Figures) string {
-	if harm := DroppingSetting(was, q, f); harm != "" || (holdsNothing(f) && f.Consumers == 0) {
+	if harm := DroppingSetting(was, q, f); harm != "" || (holdsNothing(was, f) && f.Consumers == 0) {
 		return harm
 	}
 	letters := declare.SettingsFromRecord(was).DeadLetters
@@ -62,8 +80,10 @@ func DroppingSetting(was, q *state.Queue, f info.Figures) string {
 	exceeds := func(was, now queue.Limit, amount uint64) bool {
 		return tighter(was, now) && (!f.Known || amount > uint64(now.Value))
 	}
+	returning := returningToHead(was, f)
+	f.Messages, f.MessageBytes = f.Messages+uint64(returning.Messages), f.MessageBytes+uint64(returning.Bytes)
 	switch {
-	case holdsNothing(f):
+	case holdsNothing(was, f):
 	case drops && exceeds(before.MaxLength, after.MaxLength, f.Messages):
 		return "its max-length would drop messages"
 	case drops && exceeds(before.MaxBytes, after.MaxBytes, f.MessageBytes),

@@ -205,6 +205,7 @@ func (c *queueCopy) figures() info.Figures {
 	}
 	c.describeOldest(&f, stats.FirstSeq)
 	f.Lost, f.LostMore = c.replica.Losses()
+	f.Regained = c.replica.TotalLost() - f.Lost
 	// Messages that a returning copy offered too late count as lost, although they may never have been confirmed.
 	f.InDoubt = c.q.LateMessages()
 	f.Lost += f.InDoubt

@@ -90,6 +90,10 @@ func (s *State) execute(index uint64, cmd Command) Result {
 		return s.addStandIn(index, c)
 	case *ReadmitCopy:
 		return s.readmitCopy(index, c)
+	case *ReleaseHolder:
+		return s.releaseHolder(index, c)
+	case *ReportFollowing:
+		return s.reportFollowing(index, c)
 	case *NotePurge:
 		return s.notePurge(c)
 	case *GiveBack:

@@ -251,7 +251,7 @@ func (s *State) awaitsFailedMaster(q *Queue, reason Reason) bool {
 func (q *Queue) promote(node string, loss bool) {
 	q.Status, q.Master = QueueRunning, node
 	q.Unwritten, q.Written, q.Empty, q.Torn = nil, false, nil, nil
-	q.Fallbacks, q.MasterForgotten = nil, false
+	q.Fallbacks, q.MasterForgotten, q.PromotionUndo = nil, false, nil
 	q.Epoch++
 	m := q.member(node)
 	m.Synchronised = true // the master's copy is synchronised by definition

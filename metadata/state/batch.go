@@ -60,6 +60,10 @@ func BatchQueue(cmd Command) (id uint64, ok bool) {
 		return c.Queue, true
 	case *ReadmitCopy:
 		return c.Queue, true
+	case *ReleaseHolder:
+		return c.Queue, true
+	case *ReportFollowing:
+		return c.Queue, true
 	case *NotePurge:
 		return c.Queue, true
 	}

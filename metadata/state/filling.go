@@ -16,7 +16,7 @@ import (
 
 // SyncsAutomatically reports whether the master copies the queue's backlog to a member without an operator's request.
 func (q *Queue) SyncsAutomatically(m Member) bool {
-	// The master always synchronises a holder, because that is how it fetches the holder's extra messages. It fills no other temporary
+	// The master always synchronises a holder, which may be the only other copy that was complete. It fills no other temporary
 	// member.
 	return m.Holder || !m.Temporary && (m.AutoSync || q.Effective.HA().SyncMode == "automatic")
 }

@@ -142,3 +142,34 @@ func TestPurgeNeedsARecordOnlyIfACopyCanUndoIt(t *testing.T) {
 		t.Errorf("with all copies: %t, with one away: %t", whole, away)
 	}
 }
+
+func TestReleasedHolderLeavesOnceThePolicysCopiesAreSynchronised(t *testing.T) {
+	m, id := afterLoss(t)
+	m.up8("a", 2)
+	a, _ := m.queue(id).Member("a")
+	m.refused(&ReleaseHolder{Queue: id, Epoch: 2, Node: "a", JoinIndex: a.JoinIndex}, ErrStale)
+	m.ready(id, "a")
+	a, _ = m.queue(id).Member("a")
+	m.refused(&ReleaseHolder{Queue: id, Epoch: 1, Node: "a", JoinIndex: a.JoinIndex}, ErrStale)
+	m.policy("ha", "^", `{"ha-mode":"nodes","ha-params":["b","c"]}`)
+	m.ok(&ReleaseHolder{Queue: id, Epoch: 2, Node: "a", JoinIndex: a.JoinIndex})
+	m.expect(id, "running b e2: b+ a- c. loss:2")
+	m.expectThat(id, "holders", isHolder, "")
+	m.ready(id, "c")
+	m.synchronised(id, "c")
+	m.expect(id, "running b e2: b+ c+ loss:2")
+}
+
+func TestReleasedHolderIsStillFilled(t *testing.T) {
+	m := newMachine8(t, "a", "b", "c")
+	id := m.declare("q", "a").ID
+	m.policy("ha", "^", `{"ha-mode":"all"}`)
+	m.ready(id, "b")
+	m.ready(id, "c")
+	m.down(ReasonFailure, "a")
+	c, _ := m.queue(id).Member("c")
+	m.ok(&ReleaseHolder{Queue: id, Epoch: 2, Node: "c", JoinIndex: c.JoinIndex})
+	if c, _ = m.queue(id).Member("c"); !m.queue(id).SyncsAutomatically(c) {
+		t.Errorf("the released holder %+v waits for sync_queue", c)
+	}
+}

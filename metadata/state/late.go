@@ -128,10 +128,7 @@ func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
 	}
 	m := q.member(node)
 	m.State, m.JoinIndex = MemberUp, index
-	q.promote(node, true)
-	// The other members may have confirmed messages that the new master lacks. noteHolders marks them as holders, which stay members until
-	// the master has fetched those messages (holders.go).
-	s.noteHolders(q)
+	s.promoteWithLoss(q, node)
 }
 
 // recordLateCopies adds to q.LateCopies the members whose copies were not compared when c revived the queue, since they may hold more

@@ -44,7 +44,7 @@ func lifecycleCommands() []Command {
 	return []Command{
 		&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}, &MarkDeparting{}, &CountLateEnd{}, &ClaimSalvage{},
 		&AddStandIn{}, &ReadmitCopy{}, &NotePurge{}, &GiveBack{}, &RaiseFloor{}, &AlterQueue{},
-		&ForgetDeleted{}, &DropKeptCopies{}, &UndeleteQueue{}, &UndeleteVhost{},
+		&ForgetDeleted{}, &DropKeptCopies{}, &UndeleteQueue{}, &UndeleteVhost{}, &ReportFollowing{}, &ReleaseHolder{},
 	}
 }
 

@@ -137,6 +137,7 @@ func (s *State) applyNodesDownToQueue(index uint64, was *Queue, down []DownNode)
 		always := q.allowsUnsyncedPromotion(masterGone.Reason) && !s.awaitsFailedMaster(q, masterGone.Reason)
 		deferred := always && s.deferPromotion(q, was, down)
 		s.promoteSuccessor(q, always && !deferred, was.vouching)
+		q.allowWithdrawal(was)
 		if q.Status == QueueDown && !q.Durable && !slices.ContainsFunc(was.View(), func(v ViewMember) bool {
 			return findDownNode(down, v.Node, v.Incarnation) == nil
 		}) {
@@ -156,9 +157,10 @@ func (s *State) applyNodesDownToQueue(index uint64, was *Queue, down []DownNode)
 func (s *State) promoteSuccessor(q *Queue, always bool, vouching func() []NodeIncarnation) {
 	node, loss, ok := placement.Promote(candidates(q.membersByAge(MemberUp)), always)
 	if ok {
-		q.promote(node, loss)
 		if loss {
-			s.noteHolders(q)
+			s.promoteWithLoss(q, node)
+		} else {
+			q.promote(node, false)
 		}
 		q.LastSynchronised = nil
 		return

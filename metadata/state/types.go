@@ -222,7 +222,7 @@ type Member struct {
 	// and it leaves when the other members are synchronised (standin.go).
 	Temporary bool `msgpack:"tm,omitempty"`
 	// Holder (FeatureRelease8) marks a holder: a member whose copy may hold confirmed messages that its queue lacks. It keeps its place
-	// until it is synchronised, since the master has fetched those messages by then (holders.go).
+	// until the master has fetched those messages (holders.go).
 	Holder bool `msgpack:"h,omitempty"`
 	// LeftIndex (FeatureRelease8) is the Raft index at which the member left the view; 0: it is in the view, or that is not known.
 	LeftIndex uint64 `msgpack:"lf,omitempty"`
@@ -327,6 +327,10 @@ type Queue struct {
 	Recovered bool `msgpack:"rc,omitempty"`
 	// LastLossEpoch is the epoch of the last promotion that counted a loss; 0: none.
 	LastLossEpoch uint64 `msgpack:"le"`
+	// LossyPromotion describes that promotion. It is nil if there was none, or if it came before FeatureRelease9.
+	LossyPromotion *LossyPromotion `msgpack:"lp,omitempty"`
+	// PromotionUndo is set while that promotion can be taken back.
+	PromotionUndo *PromotionUndo `msgpack:"pu,omitempty"`
 	// Protected: nobody may delete or purge it.
 	Protected bool `msgpack:"pr,omitempty"`
 	// Paused: it delivers nothing.

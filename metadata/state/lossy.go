@@ -1,0 +1,126 @@
+package state
+
+import "slices"
+
+// The metadata promote an unsynchronised mirror without knowing whether it was following its master, that is, had got its baseline and
+// was applying the master's operations. The promoted copy reports that afterwards (docs/design/recovery.md, A promotion with loss):
+//   - If it was following, it knows the position of every confirmed message, so the old master's further messages were never confirmed.
+//   - If it was not, its content is as old as that of a member that has not joined, and the promotion is taken back.
+
+// numReportFollowing is the number of ReportFollowing; see command.go.
+const numReportFollowing = 259
+
+// LossyPromotion (FeatureRelease9) describes a queue's last promotion with loss, that of Queue.LastLossEpoch. Immutable.
+type LossyPromotion struct {
+	// Predecessor is the node of the master before the promotion.
+	Predecessor string `msgpack:"p"`
+	// EarlierLossEpoch and EarlierGapEpoch are the queue's LastLossEpoch and LastGapEpoch before the promotion.
+	EarlierLossEpoch uint64 `msgpack:"l,omitempty"`
+	EarlierGapEpoch  uint64 `msgpack:"g,omitempty"`
+	// Followed says that the promoted copy has reported that it was following.
+	Followed bool `msgpack:"f,omitempty"`
+}
+
+// PromotionUndo (FeatureRelease9) has the parts of a queue's record that a promotion with loss has replaced. Immutable.
+type PromotionUndo struct {
+	Vouchers   []NodeIncarnation `msgpack:"v"` // with the reserve
+	LateCopies []LateCopy        `msgpack:"c,omitempty"`
+	Earlier    *LossyPromotion   `msgpack:"e,omitempty"`
+}
+
+// ReportFollowing (FeatureRelease9) is an unsynchronised mirror's answer to being chosen as master in Epoch.
+//
+// With Following, the copy says that it followed the old master to the end, and that its disk has lost nothing. Without it, the copy
+// withdraws before it has acted. The next mirror is then promoted, or else the queue goes down and waits for a complete copy. In a queue that
+// is down, the copy withdraws from the Fallbacks. CodeStale if the record awaits no such report.
+type ReportFollowing struct {
+	Queue       uint64 `msgpack:"q"`
+	Epoch       uint64 `msgpack:"e"`
+	Node        string `msgpack:"n"`
+	Incarnation uint64 `msgpack:"i"`
+	Following   bool   `msgpack:"f,omitempty"`
+}
+
+func (*ReportFollowing) number() uint16 { return numReportFollowing }
+
+// LastGapEpoch returns the epoch of the last promotion after which the queue may lack confirmed messages at positions that it does not
+// know, or 0. That is the last promotion with loss whose copy has not reported that it was following.
+func (q *Queue) LastGapEpoch() uint64 {
+	if p := q.LossyPromotion; p != nil && p.Followed {
+		return p.EarlierGapEpoch
+	}
+	return q.LastLossEpoch
+}
+
+// AwaitsFollowingReport reports whether the present master was promoted with a loss, and has yet to propose ReportFollowing.
+func (q *Queue) AwaitsFollowingReport() bool {
+	return q.Status == QueueRunning && q.LastLossEpoch == q.Epoch && q.LossyPromotion != nil && !q.LossyPromotion.Followed
+}
+
+// MayWithdrawPromotion reports whether the present master may withdraw, because the queue can wait for the master before.
+func (q *Queue) MayWithdrawPromotion() bool {
+	return q.AwaitsFollowingReport() && q.PromotionUndo != nil && q.member(q.LossyPromotion.Predecessor) != nil
+}
+
+// promoteWithLoss makes an unsynchronised member master. The other members may have confirmed messages that it lacks, and become holders.
+func (s *State) promoteWithLoss(q *Queue, node string) {
+	if s.FeatureEnabled(FeatureRelease9) {
+		q.LossyPromotion = &LossyPromotion{Predecessor: q.Master, EarlierLossEpoch: q.LastLossEpoch, EarlierGapEpoch: q.LastGapEpoch()}
+	}
+	q.promote(node, true)
+	s.noteHolders(q)
+}
+
+// allowWithdrawal keeps what is needed to take back a promotion with loss that has just followed the failure of a master. was is the
+// record before that failure. A transient queue has no copy to wait for.
+func (q *Queue) allowWithdrawal(was *Queue) {
+	if !q.AwaitsFollowingReport() || !q.Durable {
+		return
+	}
+	undo := &PromotionUndo{Vouchers: slices.Clone(was.vouching()), LateCopies: was.LateCopies, Earlier: was.LossyPromotion}
+	for _, p := range was.Reserve {
+		if !hasPlace(undo.Vouchers, p.Node) {
+			undo.Vouchers = append(undo.Vouchers, p)
+		}
+	}
+	q.PromotionUndo = undo
+}
+
+func (s *State) reportFollowing(index uint64, c *ReportFollowing) Result {
+	q, r, ok := s.cloneQueueByID(c.Queue)
+	if !ok {
+		return r
+	}
+	m := q.member(c.Node)
+	switch {
+	case m == nil || m.Incarnation != c.Incarnation || q.Epoch != c.Epoch:
+		return staleForQueue(q, "%s/%d was not chosen in epoch %d", c.Node, c.Incarnation, c.Epoch)
+	case c.Following && q.Master == c.Node && q.AwaitsFollowingReport():
+		q.LossyPromotion = new(*q.LossyPromotion)
+		q.LossyPromotion.Followed, q.PromotionUndo = true, nil
+	case !c.Following && q.Master == c.Node && q.MayWithdrawPromotion():
+		s.withdrawPromotion(q, m)
+	case !c.Following && slices.Contains(q.Fallbacks, c.Node):
+		q.Fallbacks = slices.DeleteFunc(slices.Clone(q.Fallbacks), func(node string) bool { return node == c.Node })
+	default:
+		return staleForQueue(q, "it awaits no such report of %s", c.Node)
+	}
+	s.publish(index, q)
+	return r
+}
+
+// withdrawPromotion takes the named master m out of the view, and chooses a successor as if m had never joined.
+func (s *State) withdrawPromotion(q *Queue, m *Member) {
+	promotion, undo := q.LossyPromotion, q.PromotionUndo
+	q.PromotionUndo = nil
+	m.State, m.Synchronised = MemberJoining, false
+	m.Holder = q.KeepsHolders() // the promotion has cleared the mark, which the copy may have had from an earlier loss
+	q.Master, q.LastLossEpoch, q.LossyPromotion = promotion.Predecessor, promotion.EarlierLossEpoch, undo.Earlier
+	q.LateCopies = slices.Clone(undo.LateCopies)
+	s.promoteSuccessor(q, true, func() []NodeIncarnation { return undo.Vouchers })
+	if q.AwaitsFollowingReport() {
+		q.PromotionUndo = undo
+	}
+	s.forgetFormerVouchers(q)
+	s.assign(q)
+}

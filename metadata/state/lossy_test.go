@@ -1,0 +1,99 @@
+package state
+
+import (
+	"reflect"
+	"testing"
+)
+
+func TestMirrorThatWasNotFollowingWithdraws(t *testing.T) {
+	m, id := afterLoss(t)
+	withdrawal := &ReportFollowing{Queue: id, Epoch: 2, Node: "b", Incarnation: 1}
+	m.refused(&ReportFollowing{Queue: id, Epoch: 1, Node: "b", Incarnation: 1}, ErrStale)
+	m.refused(&ReportFollowing{Queue: id, Epoch: 2, Node: "a", Incarnation: 1}, ErrStale)
+	m.ok(withdrawal)
+	m.expect(id, "down a e2: a/ b. last:a")
+	m.refused(withdrawal, ErrStale)
+	m.up8("a", 2)
+	m.ok(&RecoverQueue{Queue: id, Epoch: 2, Node: "a", Incarnation: 2})
+	if q := m.queue(id); q.Master != "a" || q.LastLossEpoch != 0 || q.LossyPromotion != nil || q.PromotionUndo != nil {
+		t.Errorf("%s continues with %+v and %+v", show(q), q.LossyPromotion, q.PromotionUndo)
+	}
+}
+
+func TestNextMirrorIsPromotedAfterAWithdrawal(t *testing.T) {
+	m := newMachine8(t, "a", "b", "c")
+	id := unsynchronisedMirror(m, `{"ha-mode":"all"}`)
+	m.down(ReasonFailure, "a")
+	m.ok(&ReportFollowing{Queue: id, Epoch: 2, Node: "b", Incarnation: 1})
+	m.expect(id, "running c e3: c+ a/ b. loss:3")
+	m.expectThat(id, "holders", isHolder, "a b")
+	if got := *m.queue(id).LossyPromotion; got != (LossyPromotion{Predecessor: "a"}) {
+		t.Errorf("the promotion is %+v", got)
+	}
+	m.ok(&ReportFollowing{Queue: id, Epoch: 3, Node: "c", Incarnation: 1})
+	m.expect(id, "down a e3: a/ b. c. last:a")
+}
+
+// The promotion has taken the copy off the list, although it has not quarantined its late end.
+func TestLateCopyThatWithdrawsIsLateAgain(t *testing.T) {
+	m := newMachine8(t, "a", "b", "c")
+	m.policy("ha", "^", haTwo)
+	id := m.declare("q", "a").ID
+	m.down(ReasonFailure, "a", "b")
+	m.up8("a", 2)
+	m.ok(&RecoverQueue{Queue: id, Epoch: 1, Node: "a", Incarnation: 2, Next: 5})
+	m.ok(&MasterActing{Queue: id, Epoch: 2, Node: "a", Incarnation: 2})
+	m.up8("b", 2)
+	m.ready(id, "b")
+	late := m.queue(id).LateCopies
+	m.down(ReasonFailure, "a")
+	m.ok(&ReportFollowing{Queue: id, Epoch: 3, Node: "b", Incarnation: 2})
+	if got := m.queue(id).LateCopies; len(late) != 1 || !reflect.DeepEqual(got, late) {
+		t.Errorf("the late copies were %+v, and are %+v", late, got)
+	}
+}
+
+func TestOnlyAReportOfFollowingClosesTheGapOfItsOwnPromotion(t *testing.T) {
+	m, id := afterLoss(t)
+	wantGap := func(when string, want uint64) {
+		t.Helper()
+		if got := m.queue(id).LastGapEpoch(); got != want {
+			t.Errorf("%s, the last gap is in epoch %d, want %d", when, got, want)
+		}
+	}
+	wantGap("before the report", 2)
+	m.up8("a", 2)
+	m.ready(id, "a")
+	m.down(ReasonFailure, "b")
+	m.ok(&ReportFollowing{Queue: id, Epoch: 3, Node: "a", Incarnation: 2, Following: true})
+	wantGap("after the report for a second promotion", 2)
+	m.refused(&ReportFollowing{Queue: id, Epoch: 3, Node: "a", Incarnation: 2}, ErrStale)
+
+	m, id = afterLoss(t)
+	m.ok(&ReportFollowing{Queue: id, Epoch: 2, Node: "b", Incarnation: 1, Following: true})
+	wantGap("after the report", 0)
+}
+
+func TestFallbackThatWasNotFollowingWithdraws(t *testing.T) {
+	m := newMachine8(t, "a", "b", "c")
+	id := unsynchronisedMirror(m, `{"ha-mode":"all"}`)
+	m.ok(&NodesDown{Nodes: []DownNode{{Node: "a", Incarnation: 1, Reason: ReasonFailure, Answers: true}}})
+	for _, step := range [][2]string{{"b", "c"}, {"c", ""}} {
+		m.ok(&ReportFollowing{Queue: id, Epoch: 1, Node: step[0], Incarnation: 1})
+		if got := m.queue(id).Fallback(); got != step[1] {
+			t.Errorf("after %s has withdrawn, the fallback is %q", step[0], got)
+		}
+	}
+}
+
+func TestPromotionIsRecordedOnlyWithItsFeatureFlag(t *testing.T) {
+	m := &machine{t: t, s: New()}
+	m.ok(&InitCluster{ID: "id", Name: "test", User: "guest", Features: floorFeatures})
+	m.up8("a", 1)
+	m.up8("b", 1)
+	id := unsynchronisedMirror(m, haTwo)
+	m.down(ReasonFailure, "a")
+	if q := m.queue(id); q.LossyPromotion != nil || q.PromotionUndo != nil || q.AwaitsFollowingReport() || q.LastGapEpoch() != 2 {
+		t.Errorf("%s has %+v and %+v", show(q), q.LossyPromotion, q.PromotionUndo)
+	}
+}

@@ -18,14 +18,14 @@ type lostMessages struct {
 	found uint64
 	// wanted has the positions of lost messages, as far as they are known. The master asks a copy that holds such a message to send it
 	// back, instead of telling the copy to drop it.
-	wanted []backingqueue.Range
+	wanted positionSet
 }
 
 // fields returns how many fields the account needs on the wire: 0 if nothing was lost, 2 for the count alone, and 4 with found and
 // wanted.
 func (l *lostMessages) fields() int {
 	switch {
-	case l.found > 0 || len(l.wanted) > 0:
+	case l.found > 0 || l.wanted.count > 0:
 		return 4
 	case l.shortfall != shortfall{}:
 		return 2
@@ -39,7 +39,7 @@ func (l *lostMessages) append(b []byte, fields int) []byte {
 		b = appendShortfall(b, l.shortfall)
 	}
 	if fields >= 4 {
-		b = appendRanges(fastmsgpack.AppendUint(b, l.found), l.wanted)
+		b = appendRanges(fastmsgpack.AppendUint(b, l.found), l.wanted.ranges())
 	}
 	return b
 }
@@ -50,7 +50,7 @@ func readLost(r *fastmsgpack.Reader, fields int) (l lostMessages, known int) {
 		l.shortfall, known = readShortfall(r), 2
 	}
 	if fields >= 4 {
-		l.found, l.wanted, known = r.Uint(), backingqueue.Union(readRanges(r)), 4
+		l.found, l.wanted, known = r.Uint(), newPositionSet(readRanges(r)), 4
 	}
 	return l, known
 }
@@ -64,7 +64,7 @@ func (l *lostMessages) adopt(of lostMessages, owed []backingqueue.Range) {
 	missing := of.missing() + uint64(positionsIn(owed))
 	l.messages = max(l.messages, of.messages, missing)
 	l.found, l.more = l.messages-missing, of.more
-	l.wanted = backingqueue.Union(of.wanted, owed)
+	l.wanted = newPositionSet(of.wanted.ranges(), owed)
 }
 
 // add counts lost messages, and notes the positions of those that can be named.
@@ -72,22 +72,21 @@ func (l *lostMessages) add(lost shortfall, positions []backingqueue.Range) {
 	l.found = min(l.found, l.messages)
 	l.messages += lost.messages
 	l.more = l.more || lost.more
-	l.wanted = backingqueue.Union(l.wanted, positions)
+	if len(positions) > 0 {
+		l.wanted = newPositionSet(l.wanted.ranges(), positions)
+	}
 }
 
 // regain notes that the messages at the positions are not lost after all. It reports whether any of the positions was wanted.
 func (l *lostMessages) regain(positions []backingqueue.Range) bool {
-	n := positionsIn(intersect(l.wanted, positions))
-	if n > 0 {
-		l.found += uint64(n)
-		l.wanted = subtract(l.wanted, positions)
-	}
+	n := l.wanted.remove(positions)
+	l.found += uint64(n)
 	return n > 0
 }
 
 // countNotYetLost returns how many of the positions are not yet recorded as lost.
 func (l *lostMessages) countNotYetLost(rs []backingqueue.Range) uint64 {
-	return uint64(positionsIn(rs) - positionsIn(intersect(l.wanted, rs)))
+	return uint64(positionsIn(rs) - positionsIn(l.wanted.intersect(rs)))
 }
 
 // wants reports whether the position is wanted.
@@ -98,15 +97,18 @@ func (l *lostMessages) wantsBelow(seq uint64) bool { return l.wantsBetween(0, se
 
 // wantsBetween reports whether a position in [from, to) is wanted.
 func (l *lostMessages) wantsBetween(from, to uint64) bool {
-	rest := runsEndingFrom(l.wanted, from)
-	return from < to && len(rest) > 0 && rest[0].First < to
+	seq, ok := l.wanted.next(from)
+	return ok && seq < to
 }
 
 // withMergedRuns returns the account with at most the given number of runs of wanted positions, so that it fits into the copy's stored
 // metadata. The last run then covers all further runs and the gaps between them, so no copy drops a lost message. A returning copy may then
 // supply a consumed message from such a gap, which would count as found. So more is set, to say that the count is not exact.
 func (l lostMessages) withMergedRuns(runs int) lostMessages {
-	l.more = l.more || len(l.wanted) > runs
-	l.wanted = mergeRuns(l.wanted, runs)
+	if l.wanted.runs > runs {
+		covering := l.wanted.firstRuns(0, runs)
+		covering[runs-1].Last = l.wanted.end() - 1
+		l.wanted, l.more = newPositionSet(covering), true
+	}
 	return l
 }

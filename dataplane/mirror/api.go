@@ -91,8 +91,16 @@ type Assignment struct {
 	// LastLossEpoch is the epoch of the last promotion that counted a loss, or 0 if there was none. It equals Epoch if the present
 	// promotion did.
 	LastLossEpoch uint64
-	// Predecessor is the master of the epoch before. It is zero if this node does not know that master.
+	// LastGapEpoch is state.Queue.LastGapEpoch.
+	LastGapEpoch uint64
+	// Predecessor is the master before the promotion of LastLossEpoch. It is zero if this node does not know that master.
 	Predecessor Predecessor
+	// ReportsFollowing says that the metadata await a state.ReportFollowing for the present promotion. With MayWithdraw, they take the
+	// promotion back if the copy was not following.
+	ReportsFollowing, MayWithdraw bool
+	// Holders are the nodes of the holders. ReleasesHolders says that the metadata accept state.ReleaseHolder.
+	Holders         []string
+	ReleasesHolders bool
 	// Recovering is set if the master continues a queue that was down (state.RecoverQueue). It may act only once its command MasterActing
 	// is committed.
 	Recovering bool

@@ -153,7 +153,7 @@ func (r *Replica) reconcileWithRecord() {
 // operation, MasterEnds.
 func (r *Replica) updateRole(prev Assignment) {
 	if r.assignment.Epoch > prev.Epoch {
-		r.masterActingProposed = false
+		r.masterActingProposed, r.followingReported = false, false
 		switch {
 		case r.role == Promoting && prev.Master == r.self: // named again before it acted, so it still waits for the same things
 		case r.ring != nil && prev.Status == Running && prev.Master != r.self && holds(r.view, prev.Master):
@@ -171,7 +171,7 @@ func (r *Replica) updateRole(prev Assignment) {
 	}
 	switch {
 	case r.role == Idle || r.role == Mirror:
-		r.role = Promoting
+		r.role, r.namedAsMirror = Promoting, r.role == Mirror
 	case r.role != Promoting && r.assignment.Epoch > r.term.Epoch:
 		if r.role == Master {
 			r.env.Resigned(Suspended)

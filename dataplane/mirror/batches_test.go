@@ -8,6 +8,7 @@ import (
 
 	"warren/dataplane/gm"
 	"warren/dataplane/mirror/internal/standing"
+	"warren/dataplane/queue"
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -156,15 +157,18 @@ func TestOnlyAMessageThatIsHeldAndThatNoMirrorHasIsBackfilled(t *testing.T) {
 	}
 }
 
-func TestOnlyAMessageThatIsAbsentAndWantedIsFoundByItsAcknowledgement(t *testing.T) {
-	g := alone(t, 3).a
-	g.meetDamage(2)
-	g.rep.meta.lost.wanted = runsOf(1, 2)
-	for seq, want := range []uint64{0, 1, 1} {
-		g.must(g.rep.Backing().Consumed(uint64(seq) + 1))
-		wantEqual(t, "found", g.rep.meta.lost.found, want)
+func TestOnlyAnAcknowledgementOrAPurgeGivesUpAMissingPosition(t *testing.T) {
+	for reason, found := range map[queue.Reason]uint64{queue.ReasonAcked: 1, queue.ReasonPurged: 1, queue.ReasonDropped: 0, queue.ReasonExpired: 0} {
+		g := alone(t, 3).a
+		g.meetDamage(2)
+		_, err := g.rep.Backing().Remove(runsOf(2, 2), reason)
+		g.must(err)
+		wantEqual(t, "found", g.rep.meta.lost.found, found)
+		wantEqual(t, "missing", g.rep.Backing().MissingCount(), 1-int(found))
+		if found > 0 {
+			wantEqual(t, "removal for the mirrors", g.lastOf(opRemove).ranges, runsOf(2, 2))
+		}
 	}
-	wantEqual(t, "removal for the mirrors", g.lastOf(opRemove).ranges, runsOf(2, 2))
 }
 
 func TestReadErrorOtherThanDamageStopsTheMaster(t *testing.T) {
@@ -182,6 +186,7 @@ func TestMirrorThatMissesTheStreamGivesNoLostMessage(t *testing.T) {
 	g.rep.answerWant(mA.Node, mA.Incarnation, &syncMessage{epoch: 1, gone: runsOf(1, 1)})
 	g.must(decodeSync(g.synced[0].payload, func(m *syncMessage) (bool, error) {
 		wantEqual(t, "messages", m.count, 0)
+		wantEqual(t, "position up to which it has answered", m.to, 0)
 		return false, nil
 	}, nil))
 }
@@ -190,7 +195,7 @@ func TestSynchronisedMirrorIsAskedOnlyAfterItHasAllBroadcasts(t *testing.T) {
 	g := askingForSecond(t)
 	g.full = true
 	g.must(g.rep.broadcastControl(encodeNeedPosition()))
-	g.rep.retrieve(mB, runsOf(2, 2))
+	g.rep.retrieve(mB, 2)
 	wantEqual(t, "broadcast that it must have", g.rep.retrievals[mB].after, g.rep.term.last+1)
 	wantEqual(t, "something is unannounced", g.rep.hasUnannouncedRecoveries(), false)
 	sent := len(g.reports)
@@ -201,9 +206,26 @@ func TestSynchronisedMirrorIsAskedOnlyAfterItHasAllBroadcasts(t *testing.T) {
 func TestRetrievalGoesOnWhilePositionsAreLeft(t *testing.T) {
 	g := askingMaster(t, 1, 3)
 	v := g.rep.retrievals[mB]
-	v.later = runsOf(7, 7)
-	g.must(g.rep.endFound(mB, v, 1, 0))
-	wantEqual(t, "retrievals", len(g.rep.retrievals), 1)
+	for _, step := range []struct {
+		answeredTo, from uint64
+		paused           bool
+	}{{0, 1, true}, {1, 2, false}} {
+		v.paused = false
+		g.must(g.rep.endFound(v, step.answeredTo, 0))
+		g.must(g.rep.endRetrievals())
+		wantEqual(t, "next position", v.from, step.from)
+		wantEqual(t, "paused", v.paused, step.paused)
+		wantEqual(t, "retrievals", len(g.rep.retrievals), 1)
+	}
+}
+
+func TestLossBehindARetrievalIsAskedForToo(t *testing.T) {
+	g := askingMaster(t, 5, 9)
+	v := g.rep.retrievals[mB]
+	g.rep.meta.lost.add(shortfall{messages: 1}, runsOf(2, 2))
+	g.rep.retrieve(mB, 2)
+	g.must(g.rep.endFound(v, 9, 0))
+	wantEqual(t, "next position", v.from, 2)
 }
 
 func TestCopyIsDrainedOnceItsFirstMessageIsAtTheEnd(t *testing.T) {

@@ -88,7 +88,9 @@ func (r *Replica) resetJoiner(m gm.Member) {
 // from which lost messages are being fetched has to wait, because the cluster may delete a copy that counts as synchronised, and the lost
 // messages with it.
 func (r *Replica) proposeSynchronised() error {
-	r.resolveUnknownLoss()
+	if err := r.resolveUnknownLoss(); err != nil {
+		return err
+	}
 	if err := r.broadcastLoss(); err != nil {
 		return err
 	}

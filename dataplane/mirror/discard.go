@@ -36,7 +36,7 @@ func (r *Replica) splitAbsent(absent []backingqueue.Range) (removed, wanted []ba
 
 // sort divides absent positions into removed and wanted ones. l must already include all damage of the store.
 func (l *lostMessages) sort(absent []backingqueue.Range) (removed, wanted []backingqueue.Range) {
-	wanted = intersect(l.wanted, absent)
+	wanted = l.wanted.intersect(absent)
 	return subtract(absent, wanted), wanted
 }
 
@@ -45,8 +45,8 @@ func (r *Replica) removedAllBelow(end uint64) (bool, error) {
 	if !drained(r.q.Stats(), end) {
 		return false, nil
 	}
-	_, wanted, err := r.splitAbsent([]backingqueue.Range{{First: 0, Last: max(end, 1) - 1}})
-	return len(wanted) == 0, err
+	err := r.DiskDamaged() // the store may drop a damaged message at any time, and reports that only afterwards
+	return err == nil && !r.meta.lost.wantsBelow(end), err
 }
 
 // drained reports whether a store holds nothing below a position.
@@ -124,7 +124,7 @@ func (r *Replica) keepSharedHistory(p *op, lines []originLine) (kept int, err er
 	lo, hi := r.sharedHistory(p)
 	// theirs covers all of the master's messages. Unless exact is set, theirs also covers positions at which the master has none.
 	theirs, exact := p.mayHold()
-	needed := backingqueue.Union(theirs, p.lost.wanted)
+	needed := backingqueue.Union(theirs, p.lost.wanted.ranges())
 	removed := subtract(intersect(mine, span(lo, hi)), needed)
 	unshared := subtract(mine, span(lo, hi))
 	if exact { // even below a floor, a message that the master holds or wants is kept
@@ -150,14 +150,18 @@ func (r *Replica) removeUnshared(p *op, lines []originLine, unshared []backingqu
 	// The queue may lack messages if some of its lost messages are still missing, if it has lost an unknown number (more), or if it has
 	// continued after an outage without comparing this copy (Late.Concerns).
 	mayLack := p.lost.missing() > 0 || p.lost.more || r.assignment.Late.Concerns(r.meta.lastEpoch())
+	unseenLoss := r.assignment.LastLossEpoch > r.meta.lastEpoch()
 	switch {
-	// The queue has had a loss that this copy has not seen. giveBackLabel marks the messages to be given back to the queue.
-	case r.assignment.LastLossEpoch > r.meta.lastEpoch() || unseenFloor:
+	// The queue has had a loss that this copy has not seen, by which it may lack confirmed messages at positions that it does not know.
+	// giveBackLabel marks the messages to be given back to the queue.
+	case unseenFloor, unseenLoss && !r.isUnconfirmedTail(common):
 		return r.quarantine(unshared, r.giveBackLabel(WhyDiverged))
 	case incomparable && mayLack:
 		return r.quarantine(unshared, r.giveBackLabel(WhyDiverged))
 	case incomparable:
 		return r.quarantine(unshared, Quarantine{Why: WhyIncomparable})
+	case unseenLoss:
+		return r.quarantine(unshared, Quarantine{Why: WhyUnconfirmed})
 	}
 	if err := r.quarantineDivergedTail(unshared, common, lines); err != nil {
 		return err
@@ -167,6 +171,12 @@ func (r *Replica) removeUnshared(p *op, lines []originLine, unshared []backingqu
 		r.env.Report(r.event(Discarded, r.self, dropped, "content of an earlier membership; the master's content replaces it"))
 	}
 	return err
+}
+
+// isUnconfirmedTail reports whether this copy's messages from the position common on were never confirmed, although the queue has
+// continued with a loss since. That is so if each promoted mirror was following its master, and nothing else casts doubt on the history.
+func (r *Replica) isUnconfirmedTail(common uint64) bool {
+	return common > 0 && r.assignment.LastGapEpoch <= r.meta.lastEpoch() && !r.isLate(common) && !r.outdated()
 }
 
 // quarantine sets the messages in the ranges aside, and removes them from this copy. If they are all that the copy holds, the store

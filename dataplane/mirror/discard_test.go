@@ -3,9 +3,9 @@ package mirror
 import (
 	"testing"
 
-	"warren/dataplane/gm"
 	"warren/dataplane/mirror/internal/standing"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/state"
 )
 
 // This file tests what a copy concludes about its own content when it returns, or has to continue its queue.
@@ -61,6 +61,12 @@ func TestWhatBecomesOfMessagesOutsideTheSharedHistory(t *testing.T) {
 		{"nothing was lost", op{}, 0, nil, ""},
 		{"a loss that the copy has seen", op{}, 0, func(r *Replica) { r.assignment.LastLossEpoch = 1 }, ""},
 		{"a later loss", op{}, 0, func(r *Replica) { r.assignment.LastLossEpoch = 2 }, WhyDiverged},
+		{"a later loss by a mirror that was following", op{}, 3, func(r *Replica) { r.assignment.LastLossEpoch = 2 }, WhyUnconfirmed},
+		{"the same after one that was not", op{}, 3, func(r *Replica) { r.assignment.LastLossEpoch, r.assignment.LastGapEpoch = 3, 2 }, WhyDiverged},
+		{
+			"the same after a recovery without this copy", op{}, 3,
+			func(r *Replica) { r.assignment.LastLossEpoch, r.assignment.Late = 2, state.LateCopy{Epoch: 3} }, WhyDiverged,
+		},
 		{"a new floor", op{floor: floor{epoch: 2}}, 0, nil, WhyDiverged},
 		{"a known floor", op{floor: floor{epoch: 1}}, 0, func(r *Replica) { r.meta.floor.epoch = 1 }, ""},
 		{"a floor that only the copy has", op{}, 0, func(r *Replica) { r.meta.floor.epoch = 1 }, ""},
@@ -125,30 +131,6 @@ func TestWhichReturningCopySaysThatItIsComplete(t *testing.T) {
 		c.change(g, p)
 		g.rep.reportIfComplete(mA, p)
 		wantEqual(t, "notices of "+c.name, len(g.synced), c.want)
-	}
-}
-
-func TestLossStaysUnknownUntilTheCompleteCopyHasGivenAllBack(t *testing.T) {
-	for _, c := range []struct {
-		name                        string
-		complete                    gm.Member
-		whole, recorded, retrieving bool
-		unknown                     bool
-	}{
-		{"no copy is complete", gm.Member{}, true, true, false, true},
-		{"it is being synchronised", mA, false, false, false, true},
-		{"it is asked for messages", mA, true, true, true, true},
-		{"it has everything", mA, true, false, false, false},
-		{"the record says so", mA, false, true, false, false},
-	} {
-		r := &Replica{joiners: map[gm.Member]joiner{c.complete: {whole: c.whole}}}
-		r.assignment = Assignment{View: gm.View{Members: []gm.Member{mA}}, Synchronised: []bool{c.recorded}}
-		r.meta.lost.more, r.term.unknown.complete = true, c.complete
-		if c.retrieving {
-			r.retrievals = map[gm.Member]*retrieval{mA: {}}
-		}
-		r.resolveUnknownLoss()
-		wantEqual(t, c.name+": the loss is unknown", r.meta.lost.more, c.unknown)
 	}
 }
 

@@ -65,10 +65,10 @@
 //
 // Reading order: api.go (what it asks and tells), replica.go (inputs), assign.go (records and roles), mirror.go (applying the stream),
 // master.go (the queue process's operations, and what becomes stable when), promote.go (who may act, and what a term begins with),
-// coordinator.go (mirrors that are not synchronised, planned moves), sync.go, sync_master.go, sync_walk.go, sync_mirror.go, intake.go,
-// gate.go, discard.go (what a returning copy may delete), account.go, lost.go, lacking.go and retrieve.go (lost messages), backfill.go
-// (confirms on two disks), origins.go, persist.go, meta.go, ops.go. The states of a copy are in the package standing, and the windows and
-// caps in limits.go.
+// following.go, coordinator.go (mirrors that are not synchronised, planned moves), sync.go, sync_master.go, sync_walk.go, sync_mirror.go,
+// intake.go, gate.go, discard.go (what a returning copy may delete), account.go, lost.go, lacking.go, missing.go, retrieve.go and
+// holders.go (lost messages), backfill.go (confirms on two disks), origins.go, persist.go, meta.go, ops.go. The states of a copy are in the
+// package standing, and the windows and caps in limits.go.
 //
 // # A mirror's part of the queue
 //

@@ -67,7 +67,7 @@ func FuzzMeta(f *testing.F) {
 	f.Add(m.encode(&defaultLimits))
 	m.begin(3, 1000, &defaultLimits)
 	m.refuse(2, 5, &defaultLimits)
-	m.losses[2], m.lost = 7, lostMessages{shortfall{4, true}, 3, []backingqueue.Range{{First: 4, Last: 5}}}
+	m.losses[2], m.lost = 7, lostMessages{shortfall{4, true}, 3, newPositionSet([]backingqueue.Range{{First: 4, Last: 5}})}
 	f.Add(m.encode(&defaultLimits))
 	f.Fuzz(func(t *testing.T, stored []byte) {
 		first, err := decodeMeta(stored)

@@ -54,7 +54,7 @@ func (r *Replica) outdated() bool { return r.copyState.Extent() == standing.Outd
 // joined the master is no longer outdated, and knows the queue's lost positions, so it checks whether it holds one of those.
 func (r *Replica) MayHoldLostMessages() bool {
 	// wanted are the positions of the messages that the queue has lost.
-	holdsWanted := !r.Synchronised() && len(r.held(r.meta.lost.wanted)) > 0
+	holdsWanted := !r.Synchronised() && len(r.held(r.meta.lost.wanted.ranges())) > 0
 	return r.outdated() || holdsWanted
 }
 

@@ -212,7 +212,7 @@ func TestWhichCopiesMayHoldLostMessages(t *testing.T) {
 		"a copy that lacks the wanted message":   {wanted: 6},
 	} {
 		g := newRig(t, mB2, earlier(t, 5), func(cfg *Config) { cfg.Outdated = c.outdated })
-		g.rep.meta.unreconciled, g.rep.meta.lost.wanted = true, span(c.wanted, c.wanted+1)
+		g.rep.meta.unreconciled, g.rep.meta.lost.wanted = true, newPositionSet(span(c.wanted, c.wanted+1))
 		if got := g.rep.MayHoldLostMessages(); got != c.want {
 			t.Errorf("%s: %t", name, got)
 		}

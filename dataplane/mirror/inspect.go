@@ -59,7 +59,7 @@ func (r *Replica) Gaps() []backingqueue.Range {
 // Recoverable returns the losses that an older copy may make up for: wanted are the positions of messages that disks lost, and lossEpoch is the
 // last epoch that began with the promotion of an unsynchronised copy, 0 if there was none.
 func (r *Replica) Recoverable() (wanted []backingqueue.Range, lossEpoch uint64) {
-	return slices.Clone(r.meta.lost.wanted), r.meta.floor.epoch
+	return r.meta.lost.wanted.ranges(), r.meta.floor.epoch
 }
 
 // TotalLost returns how many messages the queue has ever lost to damaged disks and promotions, as far as this copy knows.

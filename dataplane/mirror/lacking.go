@@ -35,7 +35,7 @@ func (l *lacking) count() shortfall {
 // lost.
 func (r *Replica) addPossiblyLacking(positions []backingqueue.Range) {
 	l := &r.lacking
-	unknown := subtract(positions, backingqueue.Union(r.allHeld(), r.meta.lost.wanted, l.positions))
+	unknown := subtract(positions, backingqueue.Union(r.allHeld(), r.meta.lost.wanted.ranges(), l.positions))
 	l.positions, l.surplus = backingqueue.Union(l.positions, unknown), l.surplus+positionsIn(unknown)
 }
 
@@ -83,10 +83,11 @@ func (r *Replica) MissingCount() (messages int, more bool) {
 // applyLoss adopts the master's account of lost messages. When a master gets a lost message back (retrieve.go), its mirrors lack the message
 // until they are synchronised again. The message is then "owed" to the mirror, which keeps it as lost in its own account, also on disk.
 func (r *Replica) applyLoss(of lostMessages) {
-	found := subtract(r.meta.lost.wanted, of.wanted)
+	wanted := of.wanted.ranges()
+	found := subtract(r.meta.lost.wanted.ranges(), wanted)
 	r.owed = subtract(found, r.held(found))
 	r.meta.lost.adopt(of, r.owed)
-	r.lacking.remove(of.wanted...) // the master no longer holds these messages, and has counted them as lost
+	r.lacking.positions = subtract(r.lacking.positions, wanted) // the master no longer holds these messages, and has counted them as lost
 }
 
 // clearOwed is called when a synchronisation has ended, so that nothing is owed any more. It reports whether the account has
@@ -101,7 +102,7 @@ func (r *Replica) clearOwed() bool {
 // account has changed. A message that leaves the queue in the ordinary way was not lost, because the master had got it back or this copy
 // holds it.
 func (r *Replica) unmarkLostIfRemoved(p *op) (changed bool) {
-	removed := backingqueue.Union(intersect(r.meta.lost.wanted, p.ranges))
+	removed := r.meta.lost.wanted.intersect(p.ranges)
 	if len(removed) == 0 {
 		return false
 	}
@@ -110,6 +111,8 @@ func (r *Replica) unmarkLostIfRemoved(p *op) (changed bool) {
 	if masterHeldAll := p.count == positionsIn(p.ranges); !masterHeldAll {
 		removed = backingqueue.Union(r.held(removed), intersect(r.owed, removed))
 	}
-	r.owed = subtract(r.owed, removed)
+	for _, g := range removed {
+		r.owed = cut(r.owed, g)
+	}
 	return r.meta.lost.regain(removed)
 }

@@ -10,7 +10,7 @@ import (
 
 var (
 	second     = []backingqueue.Range{{First: 2, Last: 2}}
-	secondLost = lostMessages{shortfall: shortfall{messages: 1}, wanted: second}
+	secondLost = lostMessages{shortfall: shortfall{messages: 1}, wanted: newPositionSet(second)}
 	secondBack = lostMessages{shortfall: shortfall{messages: 1}, found: 1}
 )
 
@@ -90,8 +90,8 @@ func TestMirrorWithAGapAsksForWhatItLacks(t *testing.T) {
 	g.must(g.rep.Output(gm.Output{Kind: gm.BaselineRaised, Sender: mA}))
 	g.hearPosition(3, secondBack, mB)
 	g.succeed(2)
-	if p := g.lastOf(opPosition); p.floor.epoch != 0 || !slices.Equal(p.lost.wanted, second) {
-		t.Errorf("the floor is %+v, and %v are wanted", p.floor, p.lost.wanted)
+	if p := g.lastOf(opPosition); p.floor.epoch != 0 || !slices.Equal(p.lost.wanted.ranges(), second) {
+		t.Errorf("the floor is %+v, and %v are wanted", p.floor, p.lost.wanted.ranges())
 	}
 }
 
@@ -177,7 +177,7 @@ func TestFoundMessageThatWasRemovedIsNotLost(t *testing.T) {
 	}
 }
 
-// A removal of a range of positions says nothing about the lost messages in that range. Only PurgeLost gives those up.
+// A removal of a range of positions says nothing about the lost messages in that range. The master names those separately.
 func TestRemovalOfARangeDoesNotHideALoss(t *testing.T) {
 	g := lackingSecond(t)
 	g.hear(mA, encodeRemove([]backingqueue.Range{{First: 1, Last: 3}}, 0, 2))
@@ -211,9 +211,8 @@ func TestSynchronisedMirrorsHearThatALostMessageWasConsumed(t *testing.T) {
 	g.flush()
 	g.must(g.rep.declareComplete([]gm.Member{mC}, 0))
 	g.assign(9, 2, mB, 2, mB, mC)
-	g.must(g.rep.Backing().Consumed(2))
+	g.acknowledge(2)
 	g.flush()
-	if told := g.lastOf(opPosition).lost; told.found != 1 || told.wants(2) {
-		t.Errorf("the mirror was told of the losses %+v", told)
-	}
+	wantEqual(t, "positions that the mirror is told to remove", g.lastOf(opRemove).ranges, second)
+	wantEqual(t, "messages at those positions", g.lastOf(opRemove).count, 1)
 }

@@ -7,7 +7,6 @@ import (
 
 	"warren/dataplane/gm"
 	"warren/dataplane/mirror/internal/standing"
-	"warren/dataplane/queue"
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -15,22 +14,6 @@ import (
 // mirror takes over and nothing is lost. Otherwise the master writes the messages off: it adds them to the queue's account of lost
 // messages, goes on serving the rest, and asks other copies for them (retrieve.go). A damaged mirror reports itself as unsynchronised, and
 // is repaired by a synchronisation.
-
-// Consumed implements queue.Backing. If a consumer acknowledges a message that the disk has lost since its delivery, the message is taken
-// off the queue's account of lost messages. The mirrors are sent an ordinary removal, so they neither count the message as lost nor keep
-// it.
-func (b backing) Consumed(seq uint64) error {
-	r := b.r
-	position := []backingqueue.Range{{First: seq, Last: seq}}
-	if r.role != Master || r.q.Has(seq) || !r.meta.lost.regain(position) {
-		return nil
-	}
-	r.term.lossUnsent = true
-	if err := r.saveMeta(); err != nil {
-		return err
-	}
-	return r.broadcastControl(encodeRemove(position, uint8(queue.ReasonAcked), 1))
-}
 
 // read returns a message of the master's store. If the message is damaged and a synchronised mirror exists, this copy fails, so
 // that the mirror takes over and repairs it. Without such a mirror the message is counted as lost, and ok is false.
@@ -127,7 +110,10 @@ func (r *Replica) writeOffDamage() error {
 		return err
 	}
 	r.env.Report(r.event(Lost, r.self, n, fmt.Sprintf("positions %s", describe(lost))))
-	r.askMirrorsForLost(lost)
+	r.askMirrorsForLost(lost[0].First, lost[len(lost)-1].Last+1)
+	if r.role == Master && r.term.events != nil { // a process that has not begun yet finds the missing positions by itself
+		r.term.events.MissingChanged()
+	}
 	return nil
 }
 
@@ -165,12 +151,15 @@ func (r *Replica) forgetLost(lost []backingqueue.Range) error {
 	return nil
 }
 
-// describe formats the first 20 runs of positions for operators, such as "13-20, 33".
+// describedRuns is how many runs of positions describe shows.
+const describedRuns = 20
+
+// describe formats the first runs of positions for operators, such as "13-20, 33".
 func describe(rs []backingqueue.Range) string {
 	s := ""
 	for i, r := range rs {
 		switch {
-		case i == 20:
+		case i == describedRuns:
 			return s + " and others"
 		case i > 0:
 			s += ", "
@@ -187,7 +176,7 @@ func describe(rs []backingqueue.Range) string {
 func (r *Replica) MayRecoverRange(from, to uint64) bool { return r.meta.lost.wantsBetween(from, to) }
 
 // RecoverableCount returns how many lost messages another copy may still have.
-func (r *Replica) RecoverableCount() int { return positionsIn(r.meta.lost.wanted) }
+func (r *Replica) RecoverableCount() int { return r.meta.lost.wanted.count }
 
 // Retrieving reports whether this master is fetching lost messages from a mirror.
 func (r *Replica) Retrieving() bool { return len(r.retrievals) > 0 }

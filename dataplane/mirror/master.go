@@ -35,7 +35,8 @@ type term struct {
 	second secondCopies // the state of publishes that possibly no mirror has; see backfill.go
 	// lossUnsent is set if the queue's losses have changed since they were last broadcast.
 	lossUnsent bool
-	unknown    unknownLoss // for a master whose promotion has marked the losses as unknown
+	// complete is the member of the Predecessor, once that has said that its copy is complete (unknown_loss.go).
+	complete gm.Member
 	// syncSteps counts the answers of mirrors that have advanced a synchronisation or a retrieval.
 	syncSteps uint64
 	// staleMirrors are the mirrors that the metadata count as synchronised, although they lack lost messages that this master has got back.
@@ -465,6 +466,9 @@ func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op,
 	r.returns.forget(rs)
 	// New urgent delivery counts go first, so that they are durable on all copies with the removal.
 	if err := r.broadcastUrgentCounts(); err != nil {
+		return 0, err
+	}
+	if err := r.removeMissing(op, rs, reason); err != nil {
 		return 0, err
 	}
 	for len(rs) > 0 {

@@ -193,9 +193,8 @@ func (r *Replica) saveMeta() error {
 	}
 	// The margin grows with the size of the meta and with the number of open origins, such as dead letters in flight.
 	stored.nextRef += uint64(len(stored.losses) + len(stored.refused) + len(r.origin.byRef)/2)
-	// If the list of lost positions is too long for the meta, the exact list is stored in separate records. replace orders the writes so
-	// that a crash leaves either a whole exact list or only the meta's coarse one.
-	err := r.storedWanted.replace(r.records(), r.exactRecords(), func() error {
+	err := r.saveWanted(func(runs int) error {
+		stored.lost = stored.lost.withMergedRuns(runs)
 		_, err := r.q.SetMeta(stored.encode(r.limits))
 		return err
 	})

@@ -29,19 +29,19 @@ func TestAccountTakesOnlyTheFieldsThatItNeeds(t *testing.T) {
 		{lostMessages{}, 0},
 		{lostMessages{shortfall: shortfall{more: true}}, 2},
 		{lostMessages{shortfall: shortfall{messages: 3}, found: 1}, 4},
-		{lostMessages{shortfall: shortfall{messages: 3}, wanted: runsOf(1, 3)}, 4},
+		{lostMessages{shortfall: shortfall{messages: 3}, wanted: newPositionSet(runsOf(1, 3))}, 4},
 	} {
 		wantEqual(t, "fields", c.account.fields(), c.fields)
 		r := fastmsgpack.NewReader(c.account.append(nil, c.fields))
 		got, known := readLost(&r, c.fields)
-		if known != c.fields || got.shortfall != c.account.shortfall || got.found != c.account.found || len(got.wanted) != len(c.account.wanted) {
+		if known != c.fields || got.shortfall != c.account.shortfall || got.found != c.account.found || got.wanted.count != c.account.wanted.count {
 			t.Errorf("%+v is read as %+v, of %d fields", c.account, got, known)
 		}
 	}
 }
 
 func TestAccountKnowsItsWantedPositions(t *testing.T) {
-	l := lostMessages{wanted: runsOf(3, 5, 8, 8)}
+	l := lostMessages{wanted: newPositionSet(runsOf(3, 5, 8, 8))}
 	wantEqual(t, "positions from 1 to 4 that are not lost yet", l.countNotYetLost(runsOf(1, 4)), 2)
 	wantEqual(t, "an empty span is wanted", l.wantsBetween(4, 4), false)
 	wantEqual(t, "another position is regained", l.regain(runsOf(6, 7)), false)
@@ -171,7 +171,7 @@ func TestExactListOfLostPositionsIsWrittenOnlyWhenItChanges(t *testing.T) {
 	g := newRig(t, mB, nil, limitedTo(Limits{WantedRanges: 2}))
 	save := func(wanted ...uint64) (writes backingqueue.LSN) {
 		before := g.rep.q.Last()
-		g.rep.meta.lost.wanted = runsOf(wanted...)
+		g.rep.meta.lost.wanted = newPositionSet(runsOf(wanted...))
 		g.must(g.rep.saveMeta())
 		return g.rep.q.Last() - before
 	}
@@ -179,5 +179,5 @@ func TestExactListOfLostPositionsIsWrittenOnlyWhenItChanges(t *testing.T) {
 	wantEqual(t, "writes for a longer list", save(1, 1, 3, 3, 5, 5), 3)
 	wantEqual(t, "writes for the same list", save(1, 1, 3, 3, 5, 5), 1)
 	wantEqual(t, "writes for another list", save(1, 1, 3, 3, 7, 7), 4)
-	wantEqual(t, "the list after a restart", g.reopen(mB).rep.meta.lost.wanted, runsOf(1, 1, 3, 3, 7, 7))
+	wantEqual(t, "the list after a restart", g.reopen(mB).rep.meta.lost.wanted.ranges(), runsOf(1, 1, 3, 3, 7, 7))
 }

@@ -258,7 +258,7 @@ func (o *op) mayHold() (positions []backingqueue.Range, exact bool) {
 	if positions == nil && o.count > 0 {
 		positions = span(max(1, o.oldest), o.seq)
 	}
-	positions = subtract(positions, o.lost.wanted)
+	positions = subtract(positions, o.lost.wanted.ranges())
 	return positions, positionsIn(positions) == o.count
 }
 

@@ -110,7 +110,7 @@ func TestMeta(t *testing.T) {
 		m.refuse(i%7, i*2, &defaultLimits)
 	}
 	m.floor, m.unreconciled, m.baseline, m.baselineKnown, m.nextRef = floor{3, 4, true}, true, 99, true, 1234
-	m.lacks, m.lost = shortfall{17, true}, lostMessages{shortfall{1 << 40, false}, 3, []backingqueue.Range{{First: 4, Last: 5}}}
+	m.lacks, m.lost = shortfall{17, true}, lostMessages{shortfall{1 << 40, false}, 3, newPositionSet([]backingqueue.Range{{First: 4, Last: 5}})}
 	m.lacking = []backingqueue.Range{{First: 7, Last: 9}}
 	b := m.encode(&defaultLimits)
 	if len(b) > backingqueue.MaxMeta {

@@ -23,6 +23,8 @@ const (
 	streamUnknown
 	// senderOpen means that messages of a member that left may still come.
 	senderOpen
+	// notFollowing means that this copy was named before it got its baseline, and withdraws (following.go).
+	notFollowing
 	// masterActs means that this is a planned move, and the old master has not ended its epoch.
 	masterActs
 	// leasesLeft means that a lease which a member granted to a node that was declared down may not have expired.
@@ -42,6 +44,8 @@ func (r *Replica) obstacle() obstacle {
 		return streamUnknown
 	case r.closing():
 		return senderOpen
+	case r.mustWithdraw():
+		return notFollowing
 	case ends.ended && r.stream != ends && holds(r.view, ends.master):
 		return masterActs
 	// A replaced master that is cut off may go on acting until the leases that the other members granted to its node expire. r.grants is
@@ -73,6 +77,7 @@ func (r *Replica) WaitReason() string {
 	return [...]string{
 		streamUnknown:  "its neighbour in the ring",
 		senderOpen:     "the last messages of a member that left",
+		notFollowing:   "the metadata to accept its withdrawal, since it was not following the previous master",
 		masterActs:     "the end of the previous master",
 		leasesLeft:     "all members to confirm that the previous master's leases have expired",
 		contentLacking: "another master, since it lacks messages",
@@ -92,6 +97,8 @@ func (r *Replica) tryBeginActing() error {
 	switch r.obstacle() {
 	case none:
 		return r.beginActing()
+	case notFollowing:
+		r.reportFollowing(false)
 	case contentLacking:
 		if r.HasOnlyKnownLosses() && !r.hasSynchronisedMirror() && !r.assignment.Recovering { // no better copy can be chosen
 			r.unsyncProposed = false
@@ -145,25 +152,24 @@ func (r *Replica) beginActing() error {
 	damaged, lostBefore := r.q.Lost(), r.meta.lost.messages
 	loss := shortfall{messages: r.meta.lost.countNotYetLost(damaged)}
 	missing := damaged
+	r.namedAsMirror = false
 	if lossy {
+		if r.hasEveryConfirmedPosition() {
+			r.reportFollowing(true)
+		}
 		var err error
 		if loss, missing, err = r.acceptLoss(); err != nil {
 			return err
 		}
 		flags |= flagLossy
 	}
-	// If this promotion is what sets the flag more, the previous master can clear the flag again, by returning with a complete copy and
-	// supplying the lost messages (resolveUnknownLoss). The term remembers that master in order to recognise it.
-	if loss.more && !r.meta.lost.more {
-		r.term.unknown.predecessor = r.assignment.Predecessor
-	}
 	r.meta.lost.add(loss, missing)
 	// A master's content is the queue's content, so from here on this copy lacks nothing. What it lacked is in the account now.
 	r.lacking = lacking{}
 	// Messages that the previous master had lost, but this copy holds, are not lost.
-	r.meta.lost.regain(r.held(r.meta.lost.wanted))
-	// The delivery counts of absent messages are dropped.
-	r.returns.forgetIf(func(seq uint64) bool { held, _ := r.q.Next(seq); return held != seq })
+	r.meta.lost.regain(r.held(r.meta.lost.wanted.ranges()))
+	// The delivery counts of absent messages are dropped, unless those may return.
+	r.returns.forgetIf(func(seq uint64) bool { held, _ := r.q.Next(seq); return held != seq && !r.meta.lost.wants(seq) })
 	r.term.FirstSeq = r.next
 	r.meta.begin(r.assignment.Epoch, r.next, r.limits)
 	// unreconciled marks a copy that still awaits a synchronisation, which a master does not need.
@@ -189,7 +195,7 @@ func (r *Replica) beginActing() error {
 	for m, j := range r.joiners {
 		r.joiners[m] = joiner{baseline: j.baseline}
 	}
-	r.askMirrorsForLost(r.meta.lost.wanted)
+	r.askMirrorsForLost(0, r.meta.lost.wanted.end())
 	// An origin must attach again in each term before it may publish, and the numbers of its confirms are reported anew.
 	for _, ref := range r.origin.refs() {
 		s := r.origin.byRef[ref]
@@ -286,7 +292,9 @@ func (r *Replica) Losses() (messages uint64, more bool) {
 }
 
 // LostPositions returns the positions of lost messages as text, such as "13-20, 33", as far as they are known.
-func (r *Replica) LostPositions() string { return describe(r.meta.lost.wanted) }
+func (r *Replica) LostPositions() string {
+	return describe(r.meta.lost.wanted.firstRuns(0, describedRuns+1))
+}
 
 // NodeDown closes the origins of an incarnation that is gone, since their publishes cannot be repeated.
 func (r *Replica) NodeDown(node string, incarnation uint64) error {

@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"warren/dataplane/gm"
+	"warren/dataplane/queue"
 	"warren/metadata/state"
 )
 
 func TestPurgeGivesLostMessagesUpOnAllCopies(t *testing.T) {
 	g := masterWithoutSecond(t)
 	g.flush()
-	op, err := g.rep.Backing().PurgeLost()
+	op, err := g.rep.Backing().Remove(runsOf(2, 2), queue.ReasonPurged)
 	g.must(err)
 	purge := g.sent[len(g.sent)-1]
 	g.sync()

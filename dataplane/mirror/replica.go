@@ -54,6 +54,8 @@ type Replica struct {
 	grants               uint64 // the newest view version that LeaseGrantsExpired has covered
 	unsyncProposed       bool   // MirrorUnsynchronised is proposed and not committed
 	masterActingProposed bool   // MasterActing is proposed and not committed
+	followingReported    bool   // ReportFollowing is proposed for this epoch
+	namedAsMirror        bool   // the record has named this copy master while it was a mirror, and it has not acted yet
 
 	arrivals      arrivals
 	consumerStats consumerStats
@@ -92,6 +94,8 @@ type joiner struct {
 	requested bool // an operator has asked for its synchronisation
 	declined  bool // the mirror holds no old messages, and nobody has asked to copy the backlog
 	offered   bool // the mirror has listed its messages, so it can be asked for lost ones (retrieve.go)
+	asked     bool // the mirror is a holder, and has been asked for all lost messages (holders.go)
+	released  bool // ReleaseHolder is under way
 	// cancelled says that an operator has cancelled the mirror's synchronisation.
 	cancelled   bool
 	paused      int    // ticks until its synchronisation is tried again
@@ -169,6 +173,10 @@ func (r *Replica) settle() error {
 			return err
 		}
 		if err := r.backfill(); err != nil {
+			return err
+		}
+		r.askHolders()
+		if err := r.endRetrievals(); err != nil {
 			return err
 		}
 		r.resumeRetrievals()
@@ -298,6 +306,13 @@ func (r *Replica) ProposalFailed(c state.Command) error {
 		} else if r.term.staleMirrors[m] {
 			r.proposeStaleMirror(m)
 		}
+	case *state.ReleaseHolder:
+		for m, j := range r.joiners {
+			j.released = j.released && m.Node != c.Node
+			r.joiners[m] = j
+		}
+	case *state.ReportFollowing:
+		r.followingReportFailed(c)
 	case *state.MasterActing:
 		r.masterActingProposed = false
 	case *state.TransferMaster:

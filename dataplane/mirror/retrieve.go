@@ -11,66 +11,72 @@ import (
 )
 
 // A master may lack messages that are not known to have been removed, because it was promoted without them or a disk lost them
-// (lostMessages.wanted). If a mirror offers such a message during its synchronisation, the master fetches it instead of telling the mirror
-// to drop it:
+// (lostMessages.wanted). It fetches such messages from the holders, and from any other mirror that may have them:
 //
-//	Want    the master names positions
-//	Found   the mirror sends the messages that it has there, as many as fit; the master asks for the rest
+//	Want    the master names the next wanted positions
+//	Found   the mirror sends the messages that it has there, as many as fit, and says up to which position it has answered
 //
 // The master's other mirrors then lack the recovered messages, and are synchronised again.
 
-// retrieval is the fetching of lost messages from one mirror. It lasts until the mirror has answered for all positions, or has left the
-// view.
-type retrieval struct {
-	rest      []backingqueue.Range // positions that were not answered yet, ascending
-	later     []backingqueue.Range // positions to ask for after rest, in any order
-	after     uint64               // the ring message that the mirror must have persisted before it is asked
-	asked     bool                 // a Want is under way
-	paused    bool                 // paused until the next tick, because the link is down or this disk has no room
-	lacksRoom bool                 // this disk has refused the last batch
-	queued    bool                 // the next Want waits for other transfers
-	batch     []backingqueue.Range // positions stored from the Found that is being read
-	got       []backingqueue.Range // recovered positions that the other mirrors do not know of yet
+// runsPerIdleTick sets how long a paused retrieval waits before it announces what it has fetched: one tick, and another for every so many
+// runs of wanted positions. An announcement carries all those runs, so it must not follow each batch of a backlog that drains slowly.
+const runsPerIdleTick = 4096
 
-	intake  intake
-	fetched uint64 // bytes received
+// retrieval is the fetching of lost messages from one mirror. It lasts until the mirror has answered for all wanted positions, or has left
+// the view.
+type retrieval struct {
+	from      uint64 // the mirror has answered for the wanted positions below
+	after     uint64 // the ring message that the mirror must have persisted before it is asked
+	asked     bool   // a Want is under way
+	rewound   bool   // from was lowered after that Want was sent
+	paused    bool   // paused until the next tick, because the mirror cannot answer or this disk has no room
+	lacksRoom bool   // this disk has refused the last batch
+	queued    bool   // the Gate holds the next Want back
+	idleTicks int    // ticks since the last message was stored
+
+	intake      intake
+	batch       []backingqueue.Range // positions stored from the Found that is being read
+	unannounced int                  // recovered messages that the other mirrors do not know of yet
+	fetched     uint64               // bytes received
 }
 
-// retrieve asks a mirror for wanted messages that it may hold.
-func (r *Replica) retrieve(m gm.Member, wanted []backingqueue.Range) {
-	if len(wanted) == 0 {
+// retrieve asks a mirror for the wanted messages from a position on.
+func (r *Replica) retrieve(m gm.Member, from uint64) {
+	if _, any := r.meta.lost.wanted.next(from); !any {
 		return
-	}
-	if r.retrievals == nil {
-		r.retrievals = map[gm.Member]*retrieval{}
 	}
 	v := r.retrievals[m]
 	if v == nil {
-		v = &retrieval{intake: intake{r: r}}
-		r.retrievals[m] = v
-		if r.recordedAsSynchronised(m) { // it has made no offer, so only its progress on the ring shows that it knows this master
+		if r.retrievals == nil {
+			r.retrievals = map[gm.Member]*retrieval{}
+		}
+		v = &retrieval{from: from, intake: intake{r: r}}
+		if !r.joiners[m].offered { // without an offer, only the mirror's progress on the ring shows that it knows this master
 			v.after = r.term.last + uint64(len(r.term.outbox)) // the newest broadcast, sent or still waiting
 		}
+		r.retrievals[m] = v
 	}
-	v.later = append(v.later, wanted...)
+	if from < v.from {
+		v.from, v.rewound = from, v.asked
+	}
 	r.sendWant(m, v)
 }
 
-// askMirrorsForLost asks the mirrors for lost messages that no offer will name. A mirror that can answer Want is asked directly. Any other joining
-// mirror whose offer would not cover the positions is made to join anew, so that it offers all that it holds.
-func (r *Replica) askMirrorsForLost(lost []backingqueue.Range) {
-	if len(lost) == 0 || r.role != Master {
+// askMirrorsForLost asks the mirrors for the lost messages in [from, to), which no offer will name. A mirror that can answer Want is asked
+// directly. Any other joining mirror whose offer would not cover the positions is made to join anew, so that it offers all that it holds.
+func (r *Replica) askMirrorsForLost(from, to uint64) {
+	if from >= to || r.role != Master {
 		return
 	}
 	for _, m := range r.assignment.View.Members {
 		j, joins := r.joiners[m]
 		switch {
 		case m == r.self:
-		case j.offered, r.recordedAsSynchronised(m):
-			r.retrieve(m, lost)
+		case j.offered, j.asked, r.recordedAsSynchronised(m):
+			r.retrieve(m, from)
 		// The mirror has made no offer yet. A complete (whole) mirror will make none, and any other offers only positions below its
 		// baseline.
-		case joins && (j.whole || lost[len(lost)-1].Last >= j.baseline):
+		case joins && (j.whole || to > j.baseline):
 			r.resetJoiner(m)
 		}
 	}
@@ -103,14 +109,53 @@ func (r *Replica) sendWant(m gm.Member, v *retrieval) {
 	if v.queued {
 		return
 	}
-	if len(v.rest) == 0 {
-		// A position is noted when its loss is found, and again when the mirror offers it.
-		v.rest, v.later = backingqueue.Union(v.later), nil
+	wanted := r.meta.lost.wanted.firstRuns(v.from, r.limits.RangesPerMessage+1)
+	if len(wanted) == 0 { // consumers or another mirror have settled the rest; endRetrievals notices that
+		return
 	}
 	// In a Want, the field gone holds the positions that the master asks for.
-	w := syncMessage{kind: syncWant, epoch: r.term.Epoch, gone: r.limits.rangesInMessage(v.rest)}
+	w := syncMessage{kind: syncWant, epoch: r.term.Epoch, gone: r.limits.rangesInMessage(wanted)}
 	v.asked = r.env.SendSync(m, w.encode(), nil)
 	v.paused = !v.asked
+}
+
+// endRetrievals ends the retrievals that have no wanted position left to ask for.
+func (r *Replica) endRetrievals() error {
+	if len(r.retrievals) == 0 {
+		return nil
+	}
+	for _, m := range r.assignment.View.Members {
+		v := r.retrievals[m]
+		if v == nil || v.asked {
+			continue
+		}
+		if _, more := r.meta.lost.wanted.next(v.from); !more {
+			delete(r.retrievals, m)
+			if err := r.announceRecovered(m, v); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// tickRetrievals ends the pauses of retrievals. One that has made no progress for a while announces what it has fetched so far, so that
+// the other mirrors get those messages meanwhile.
+func (r *Replica) tickRetrievals() error {
+	for _, m := range r.assignment.View.Members {
+		v := r.retrievals[m]
+		if v == nil {
+			continue
+		}
+		v.idleTicks++
+		if v.paused && v.idleTicks > r.meta.lost.wanted.runs/runsPerIdleTick {
+			if err := r.announceRecovered(m, v); err != nil {
+				return err
+			}
+		}
+		v.paused = false
+	}
+	return nil
 }
 
 // pauseRetrievals is called when the link to a node has ended. The messages that have come from its mirror are announced, and the
@@ -118,7 +163,7 @@ func (r *Replica) sendWant(m gm.Member, v *retrieval) {
 func (r *Replica) pauseRetrievals(node string, incarnation uint64) error {
 	for m, v := range r.retrievals {
 		if m.Node == node && m.Incarnation == incarnation {
-			v.asked, v.paused = false, true
+			v.asked, v.rewound, v.paused = false, false, true
 			return r.announceRecovered(m, v)
 		}
 	}
@@ -141,8 +186,7 @@ func (r *Replica) reviewRetrievals() error {
 	return nil
 }
 
-// answerWant answers a Want, as a mirror. A copy that does not follow the master's operations sends no message now, and offers its messages
-// when it has joined again.
+// answerWant answers a Want, as a mirror. A copy that does not follow the master's operations answers for no position, and is asked again.
 func (r *Replica) answerWant(node string, incarnation uint64, m *syncMessage) {
 	master := r.stream.master
 	if r.role != Mirror || master.Node != node || master.Incarnation != incarnation || m.epoch != r.stream.epoch || len(m.gone) == 0 {
@@ -152,8 +196,9 @@ func (r *Replica) answerWant(node string, incarnation uint64, m *syncMessage) {
 	f := syncMessage{kind: syncFound, epoch: m.epoch, to: m.gone[len(m.gone)-1].Last}
 	var entries []byte
 	for e, err := range r.entries(m.gone) {
-		if err != nil || !r.copyState.IsFollowing() {
-			break // an error means that the store is closed
+		if err != nil || !r.copyState.IsFollowing() { // an error means that the store is closed
+			f.to, f.count, entries = 0, 0, nil
+			break
 		}
 		if f.count > 0 && r.limits.NoteReached("BatchBytes", len(entries) >= r.limits.BatchBytes) {
 			f.to = e.Seq - 1
@@ -200,43 +245,28 @@ func (r *Replica) storeFound(v *retrieval, e *backingqueue.Entry) error {
 	return err
 }
 
-// endFound is called after the last message of a Found, which answers all positions up to to. It hands the stored messages to the
-// queue process, and asks for the rest. When the retrieval has ended or is paused, it tells the mirrors what was found.
-func (r *Replica) endFound(from gm.Member, v *retrieval, to uint64, bytes int) error {
-	v.asked = false
-	if err := r.regainBatch(v, bytes); err != nil || r.role != Master {
-		return err
+// endFound is called after the last message of a Found, which answers for all positions up to to. It hands the stored messages to the
+// queue process. settle then asks for the rest.
+func (r *Replica) endFound(v *retrieval, to uint64, bytes int) error {
+	v.paused = v.paused || to < v.from
+	if !v.paused {
+		r.term.syncSteps++
+		if !v.rewound {
+			v.from = to + 1
+		}
 	}
-	if v.paused {
-		return r.announceRecovered(from, v)
-	}
-	r.term.syncSteps++
-	v.rest = cut(v.rest, backingqueue.Range{Last: to})
-	if len(v.rest)+len(v.later) == 0 {
-		delete(r.retrievals, from)
-		return r.announceRecovered(from, v)
-	}
-	r.sendWant(from, v)
-	if v.paused {
-		return r.announceRecovered(from, v)
-	}
-	return nil
-}
-
-// regainBatch takes the messages of one Found off the account of lost messages, and makes them ready. Consumers are thus served while the
-// rest of a large backlog is on its way, and no more of it waits in memory than the disk takes in one sync.
-func (r *Replica) regainBatch(v *retrieval, bytes int) error {
+	v.asked, v.rewound = false, false
 	batch := v.batch
 	v.batch = nil
 	if !r.meta.lost.regain(batch) {
 		return nil
 	}
-	v.got = backingqueue.Union(v.got, batch)
+	v.unannounced, v.idleTicks = v.unannounced+positionsIn(batch), 0
 	if err := r.saveMeta(); err != nil {
 		return err
 	}
 	v.intake.end(bytes)
-	r.term.events.Restored(batch)
+	r.term.events.Restored(batch) // consumers are served while the rest of a large backlog is on its way
 	return nil
 }
 
@@ -244,7 +274,7 @@ func (r *Replica) regainBatch(v *retrieval, bytes int) error {
 // meanwhile.
 func (r *Replica) hasUnannouncedRecoveries() bool {
 	for _, v := range r.retrievals {
-		if len(v.got) > 0 {
+		if v.unannounced > 0 {
 			return true
 		}
 	}
@@ -254,16 +284,16 @@ func (r *Replica) hasUnannouncedRecoveries() bool {
 // announceRecovered announces the lost messages that have come back from one mirror. It has all other mirrors synchronised again, since
 // they lack those messages.
 func (r *Replica) announceRecovered(from gm.Member, v *retrieval) error {
-	got := v.got
-	v.got = nil
-	if len(got) == 0 || r.role != Master {
+	recovered := v.unannounced
+	v.unannounced = 0
+	if recovered == 0 || r.role != Master {
 		return nil
 	}
 	r.term.lossUnsent = true
 	if err := r.broadcastLoss(); err != nil { // at once, so that the sending mirror counts as synchronised only when this disk has the messages
 		return err
 	}
-	r.env.Report(r.event(LostMessagesRecovered, from, positionsIn(got), ""))
+	r.env.Report(r.event(LostMessagesRecovered, from, recovered, ""))
 	for _, m := range r.assignment.View.Members {
 		switch {
 		case m == r.self || m == from:

@@ -17,7 +17,8 @@ func askingMaster(t *testing.T, positions ...uint64) *rig {
 	for _, seq := range positions {
 		wanted = append(wanted, backingqueue.Range{First: seq, Last: seq})
 	}
-	g.rep.retrieve(mB, wanted)
+	g.rep.meta.lost.add(shortfall{messages: uint64(len(wanted))}, wanted)
+	g.askFor(mB, slices.Min(positions))
 	return g
 }
 
@@ -50,7 +51,7 @@ func askingForSecond(t *testing.T) *rig {
 	g := alone(t, 3).a
 	g.meetDamage(2)
 	g.assign(2, 1, mA, 2, mA, mB, mC)
-	g.rep.retrieve(mC, []backingqueue.Range{{First: 2, Last: 2}})
+	g.askFor(mC, 2)
 	return g
 }
 
@@ -103,7 +104,7 @@ func TestRetrievalWaitsForTheMastersDisk(t *testing.T) {
 	g.meetDamage(2)
 	g.meetDamage(3)
 	g.assign(2, 1, mA, 1, mA, mC)
-	g.rep.retrieve(mC, []backingqueue.Range{{First: 2, Last: 3}})
+	g.askFor(mC, 2)
 	g.synced = nil
 	g.must(g.rep.SyncMessage(mC.Node, mC.Incarnation, foundSecond(1)))
 	early := len(g.synced)

@@ -327,3 +327,18 @@ func unsynchronised(c state.Command, m gm.Member) bool {
 	u, ok := c.(*state.MirrorUnsynchronised)
 	return ok && u.Queue == uint64(simQueue) && m == member3(u.Node, u.Incarnation, u.JoinIndex)
 }
+
+func (g *rig) MissingChanged() {}
+
+// acknowledge removes a position as a consumer's acknowledgement does.
+func (g *rig) acknowledge(seq uint64) {
+	g.t.Helper()
+	_, err := g.rep.Backing().Remove(span(seq, seq+1), queue.ReasonAcked)
+	g.must(err)
+}
+
+// askFor has the master ask a mirror for the wanted messages from a position on, as if all members had stored its broadcasts.
+func (g *rig) askFor(m gm.Member, from uint64) {
+	g.rep.term.persisted = g.rep.term.last
+	g.rep.retrieve(m, from)
+}

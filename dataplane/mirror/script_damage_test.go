@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"warren/dataplane/gm"
-	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 
@@ -121,7 +120,7 @@ func TestAcknowledgedMessageIsNotLost(t *testing.T) {
 	g.assign(3, 2, mB, 1, mB)
 	g.closed(mA)
 	g.role(Master)
-	g.must(g.rep.Backing().Consumed(2))
+	g.acknowledge(2)
 	if lost, _ := g.rep.Losses(); lost != 0 || g.rep.MayRecoverRange(2, 3) {
 		t.Errorf("it has lost %d messages, at %q", lost, g.rep.LostPositions())
 	}
@@ -139,7 +138,7 @@ func TestQueueLearnsOfMessagesFromAnInterruptedRetrieval(t *testing.T) {
 	g.assign(3, 2, mB, 1, mB, giver)
 	g.closed(mA)
 	g.role(Master)
-	g.rep.retrieve(giver, []backingqueue.Range{{First: 1, Last: 2}})
+	g.askFor(giver, 1)
 	found := syncMessage{kind: syncFound, epoch: 2, to: 1, count: 1}
 	g.must(g.rep.SyncMessage(giver.Node, giver.Incarnation, appendEntry(found.encode(), &first)))
 	g.wants("the first batch has come", "restored 1")

@@ -135,7 +135,7 @@ func TestCrashAtABaselineLeavesNoHoleInAWholeHistory(t *testing.T) {
 
 // Every other message is damaged, and the meta has room for two runs.
 func TestLostPositionsOutliveARestart(t *testing.T) {
-	const messages = 4 * runsPerRecord
+	const messages = 4 * runsPerChunk
 	g := newRig(t, mA, nil)
 	limits := Limits{WantedRanges: 2}.WithDefaults()
 	g.rep.limits = &limits
@@ -155,13 +155,13 @@ func TestLostPositionsOutliveARestart(t *testing.T) {
 	g.crashes(mA, func(h *rig) {
 		h.must(h.rep.AcceptDamage())
 		lost, unknown := h.rep.Losses()
-		if forgotten := subtract(damaged, h.rep.meta.lost.wanted); lost < messages/2 && !unknown || len(forgotten) > 0 {
+		if forgotten := subtract(damaged, h.rep.meta.lost.wanted.ranges()); lost < messages/2 && !unknown || len(forgotten) > 0 {
 			t.Errorf("after a crash, %d messages count as lost, and %v are not wanted", lost, forgotten)
 		}
 	})
 	h := g.reopen(mA)
 	lost, unknown := h.rep.Losses()
-	if exact := slices.Equal(h.rep.meta.lost.wanted, damaged); lost != messages/2 || !exact || unknown {
+	if exact := slices.Equal(h.rep.meta.lost.wanted.ranges(), damaged); lost != messages/2 || !exact || unknown {
 		t.Errorf("%d messages count as lost (unknown: %t), at %s", lost, unknown, h.rep.LostPositions())
 	}
 }

@@ -366,9 +366,6 @@ func (t *simTerm) arrived(b queue.Backing, m upMessage, seq uint64) {
 }
 
 func (t *simTerm) remove(b queue.Backing, a opAck, seq uint64) {
-	if err := b.Consumed(seq); err != nil {
-		t.n.s.fail("%s: consumed: %v", t.n.name, err)
-	}
 	op, err := b.Remove([]backingqueue.Range{{First: seq, Last: seq}}, queue.ReasonAcked)
 	if err != nil {
 		t.n.s.fail("%s: remove: %v", t.n.name, err)
@@ -438,3 +435,5 @@ func (t *simTerm) deliver() bool {
 	}
 	return false
 }
+
+func (t *simTerm) MissingChanged() {}

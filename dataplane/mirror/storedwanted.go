@@ -10,11 +10,7 @@ import (
 
 // This file stores the positions of a queue's lost ("wanted") messages. A copy's stored metadata, the meta, has room for only
 // Limits.WantedRanges runs of them. Beyond that it holds a coarse list, which covers other positions too. The exact list is then stored in
-// separate records: lists of runs, and a head. The head is deleted before anything else changes, and is written last. So after a crash at
-// any point, either the exact list is complete or the coarse one is used.
-
-// runsPerRecord is how many runs one list has.
-const runsPerRecord = 256
+// separate records: one list of runs for each chunk of the positionSet, and a head that makes the lists valid.
 
 // wantedRecords is the exact list of lost positions, in the form of records.
 type wantedRecords struct {
@@ -28,51 +24,74 @@ type wantedHead struct {
 	more  bool // the true value of lostMessages.more, which a coarse list always sets
 }
 
-// exactRecords returns the records that hold the exact list of lost positions. There are none if the meta has room for the list.
-func (r *Replica) exactRecords() (records wantedRecords) {
-	lost := &r.meta.lost
-	fits := !r.limits.NoteReached("WantedRanges", len(lost.wanted) > r.limits.WantedRanges)
-	if fits {
-		return records
+// saveWanted stores the changes of the wanted positions, and calls writeMeta with the number of runs that the meta is to name.
+//
+// While a backlog returns, positions are only removed. Then just the lists that have changed are written, and any mixture of old and new
+// lists that a crash may leave covers all wanted positions. For any other change, the head is deleted first and written last, so that a
+// crash leaves either a whole exact list or only the meta's coarse one.
+func (r *Replica) saveWanted(writeMeta func(runs int) error) error {
+	w, s, lost := &r.storedWanted, r.records(), &r.meta.lost
+	changed, shrunk := lost.wanted.takeChanges()
+	var head *wantedHead
+	if r.limits.NoteReached("WantedRanges", lost.wanted.runs > r.limits.WantedRanges) {
+		head = &wantedHead{lists: len(lost.wanted.chunks), more: lost.more}
 	}
-	for runs := range slices.Chunk(lost.wanted, runsPerRecord) {
-		records.lists = append(records.lists, string(appendRanges(nil, runs)))
-	}
-	records.head = &wantedHead{lists: len(records.lists), more: lost.more}
-	return records
-}
-
-// replace changes the stored records to next, and calls writeMeta. If the records change, the head is deleted first and written
-// last, so that a crash leaves either a whole exact list or only the meta's coarse one.
-func (w *wantedRecords) replace(s recordStore, next wantedRecords, writeMeta func() error) error {
-	if w.head != nil && next.head != nil && *w.head == *next.head && slices.Equal(w.lists, next.lists) {
-		return writeMeta()
-	}
-	if w.head != nil {
-		if err := s.deleteWantedHead(); err != nil {
+	differs := func(i int) bool { return lost.wanted.chunks[i].list() != w.lists[i] }
+	if head != nil && w.head != nil && *head == *w.head && (shrunk || !slices.ContainsFunc(changed, differs)) {
+		if err := w.putLists(s, &lost.wanted, changed); err != nil {
 			return err
 		}
+		return writeMeta(1)
 	}
-	if err := writeMeta(); err != nil {
+	if w.head == nil { // the stored lists are out of date
+		changed = changed[:0]
+		for i := range lost.wanted.chunks {
+			changed = append(changed, i)
+		}
+	} else if err := s.deleteWantedHead(); err != nil {
 		return err
 	}
-	for i := range max(len(w.lists), len(next.lists)) {
-		var err error
-		switch {
-		case i >= len(next.lists):
-			err = s.deleteWantedList(i)
-		case i >= len(w.lists) || w.lists[i] != next.lists[i]:
-			err = s.putWantedList(i, next.lists[i])
-		}
-		if err != nil {
+	if err := writeMeta(r.limits.WantedRanges); err != nil {
+		return err
+	}
+	if w.head = head; head == nil {
+		return w.resize(s, 0)
+	}
+	if err := w.resize(s, head.lists); err != nil {
+		return err
+	}
+	if err := w.putLists(s, &lost.wanted, changed); err != nil {
+		return err
+	}
+	return s.putWantedHead(*head)
+}
+
+// list returns the stored form of a chunk.
+func (c positionChunk) list() string { return string(appendRanges(nil, c.runs)) }
+
+// resize deletes the lists beyond a number, or makes places for that many.
+func (w *wantedRecords) resize(s recordStore, lists int) error {
+	for i := lists; i < len(w.lists); i++ {
+		if err := s.deleteWantedList(i); err != nil {
 			return err
 		}
 	}
-	*w = next
-	if next.head == nil {
-		return nil
+	kept := min(lists, len(w.lists))
+	w.lists = slices.Concat(w.lists[:kept], make([]string, lists-kept))
+	return nil
+}
+
+// putLists writes those of the chunks with the given indexes that differ from their stored lists.
+func (w *wantedRecords) putLists(s recordStore, wanted *positionSet, indexes []int) error {
+	for _, i := range indexes {
+		if list := wanted.chunks[i].list(); list != w.lists[i] {
+			if err := s.putWantedList(i, list); err != nil {
+				return err
+			}
+			w.lists[i] = list
+		}
 	}
-	return s.putWantedHead(*next.head)
+	return nil
 }
 
 // refine replaces the coarse list in lost with the exact one, if that is stored.
@@ -83,13 +102,14 @@ func (w *wantedRecords) refine(lost *lostMessages) error {
 	if w.head.lists != len(w.lists) {
 		return fmt.Errorf("read lost positions: %w: %d of %d records are there", ErrDefect, len(w.lists), w.head.lists)
 	}
-	lost.wanted, lost.more = nil, w.head.more
+	var exact []backingqueue.Range
 	for _, list := range w.lists {
 		r := fastmsgpack.NewReader([]byte(list))
-		lost.wanted = backingqueue.JoinRanges(lost.wanted, readRanges(&r)...)
+		exact = append(exact, readRanges(&r)...)
 		if err := r.Err(); err != nil {
 			return fmt.Errorf("read lost positions: %w", err)
 		}
 	}
+	lost.wanted, lost.more = newPositionSet(exact), w.head.more
 	return nil
 }

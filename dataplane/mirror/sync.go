@@ -219,7 +219,7 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 			}
 			r.beginFound(from, v, m, len(payload))
 			take = func(e *backingqueue.Entry) error { return r.storeFound(v, e) }
-			end = func() error { return r.endFound(from, v, m.to, len(payload)) }
+			end = func() error { return r.endFound(v, m.to, len(payload)) }
 			return true, nil
 		}
 		return false, nil
@@ -278,9 +278,10 @@ func (r *Replica) SyncTick() error {
 			r.joiners[m] = j
 		}
 	}
-	for _, v := range r.retrievals {
-		v.paused = false
+	if err := r.tickRetrievals(); err != nil {
+		return err
 	}
+	r.releaseHolders()
 	for _, m := range r.assignment.View.Members {
 		run := r.runs[m]
 		if run == nil || !run.waits() {

@@ -164,6 +164,8 @@ func (w *window) gone() (removed []backingqueue.Range, err error) {
 		return nil, err
 	}
 	run.progress.Discarded += uint64(positionsIn(removed))
-	r.retrieve(run.mirror, wanted)
+	if len(wanted) > 0 {
+		r.retrieve(run.mirror, wanted[0].First)
+	}
 	return removed, nil
 }

@@ -61,7 +61,7 @@ func (r *Replica) syncWaitCause(m gm.Member) (cause string, active bool) {
 	case v != nil && v.lacksRoom:
 		return "the master's disk has no room for the lost messages that the mirror holds; consumers make room", true
 	case v != nil && v.paused:
-		return "lost messages cannot be fetched from the mirror, because the link is down", true
+		return "lost messages cannot be fetched from the mirror, because the link is down or the mirror is joining anew", true
 	case v != nil && v.queued:
 		return "", false
 	case v != nil:

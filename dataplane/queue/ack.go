@@ -59,7 +59,7 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 		rs = p.settleNamed(rs, n, m, &m.Refs[i])
 	}
 	if m.Outcome == protocol.Rejected {
-		p.letters.reject(rs, ackRef{n, n.session, m.Number})
+		p.reject(rs, ackRef{n, n.session, m.Number})
 	} else {
 		p.remove(rs, ReasonAcked)
 	}
@@ -79,10 +79,32 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 	}
 }
 
+// reject handles the messages that an Ack has rejected. A late one gets its death mark, and the others go to letters.reject.
+func (p *Process) reject(rs []backingqueue.Range, by ackRef) {
+	if _, anyLate := p.b.NextMissing(0); anyLate {
+		var present []backingqueue.Range
+		for _, r := range rs {
+			for seq := r.First; seq <= r.Last; seq++ {
+				if p.isLate(seq) {
+					p.condemnLate(seq, ReasonRejected)
+				} else {
+					present = addRange(present, seq)
+				}
+			}
+		}
+		p.remove(barrierRanges(), ReasonDropped) // the Ack is stable only with the marks
+		rs = present
+	}
+	p.letters.reject(rs, by)
+}
+
 // endDelivery records that a message is no longer outstanding, which gives its consumer room for another.
 func (p *Process) endDelivery(seq uint64, u unacked) {
 	delete(p.unacked, seq)
 	p.unackedBytes -= u.size
+	if p.late.outstanding > 0 && p.isLate(seq) {
+		p.late.outstanding, p.late.cursor = p.late.outstanding-1, min(p.late.cursor, seq)
+	}
 	p.unpin(u.pin)
 	if c := u.consumer; c != nil {
 		c.unacked--
@@ -110,7 +132,6 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 	p.noteSettled(seq, &u, m)
 	if m.Outcome == protocol.Acked {
 		p.stats.counters[info.Acked]++
-		p.fail("note an acknowledgement", p.b.Consumed(seq))
 		if m.Final {
 			p.b.ConfirmConsumed(seq)
 		}
@@ -137,6 +158,9 @@ func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack,
 			if m.Outcome == protocol.Acked || !p.set.DeadLetter { // the message is removed
 				p.letters.dropOverflow(seq)
 			}
+			if m.Outcome == protocol.Acked && p.isDeadLate(seq) {
+				p.late.dead--
+			}
 			delete(p.ready.redelivered, seq)
 			p.notes.add(seq, m.Note, &p.opt)
 			return addRange(rs, seq) // even if it waits to be dead-lettered, since a client has settled it after all
@@ -145,22 +169,17 @@ func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack,
 		}
 		return rs
 	}
-	// The message is not here. If its position still belongs to the epoch of the delivery, the message was removed or lost by a disk. An
-	// acknowledged message must not count as lost.
-	if m.Outcome == protocol.Acked && p.b.EpochOf(nm.Seq) == nm.Epoch {
-		p.fail("note an acknowledgement", p.b.Consumed(nm.Seq))
-	}
 	if p.mayArriveAsRepeat(nm) {
 		p.noteMissing(missing{ackRef: ackRef{n, n.session, m.Number}, outcome: m.Outcome}, nm)
 	}
 	return rs
 }
 
-// locate finds the present position of a named message: by its old position if that still holds it, and otherwise by
+// locate finds the present position of a named message: by its old position if that still holds it or it is late there, and otherwise by
 // its origin and number.
 func (p *Process) locate(nm *protocol.MessageRef) (seq uint64, ok bool) {
-	if seq, ok = p.b.Next(nm.Seq); ok && seq == nm.Seq && p.b.EpochOf(seq) == nm.Epoch {
-		return seq, true
+	if seq, ok = p.b.Next(nm.Seq); ((ok && seq == nm.Seq) || p.isLate(nm.Seq)) && p.b.EpochOf(nm.Seq) == nm.Epoch {
+		return nm.Seq, true
 	}
 	if nm.Origin == (backingqueue.OriginID{}) || p.b.EpochOf(nm.Seq) == nm.Epoch {
 		return 0, false // the position was not reassigned, so the message was removed

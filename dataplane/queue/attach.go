@@ -115,7 +115,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 		return
 	}
 	u, held := p.unacked[seq]
-	dead := p.letters.has(seq)
+	dead := p.letters.has(seq) || p.isDeadLate(seq)
 	switch {
 	case dead || held && u.node != n:
 		return
@@ -136,8 +136,11 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	if held {
 		p.unpin(u.pin)
 		p.closeUnpinned()
-	} else {
-		p.attempts.mark(seq, d.Forwarded) // an earlier master has delivered the message
+		return
+	}
+	p.attempts.mark(seq, d.Forwarded) // an earlier master has delivered the message
+	if p.isLate(seq) {
+		p.late.outstanding++
 	}
 }
 

@@ -308,9 +308,12 @@ func (p *Process) endAtDeliveryLimit(seq uint64) (over bool) {
 		return false
 	}
 	p.noteFailed()
-	if p.set.DeadLetter {
+	switch {
+	case p.isLate(seq):
+		p.condemnLate(seq, ReasonDeliveryLimit)
+	case p.set.DeadLetter:
 		p.letters.add(seq, pendingLetter{reason: ReasonDeliveryLimit, size: p.b.BodySize(seq)})
-	} else {
+	default:
 		p.letters.countDeaths(ReasonDeliveryLimit, false, 1)
 		p.remove([]backingqueue.Range{{First: seq, Last: seq}}, ReasonDropped)
 	}

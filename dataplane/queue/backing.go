@@ -48,16 +48,12 @@ type Backing interface {
 	AttachOrigin(origin backingqueue.OriginID, lowest uint64) error
 	// CloseOrigin forgets an origin whose channel is gone and whose publishes are all stable.
 	CloseOrigin(origin backingqueue.OriginID) error
-	// Remove drops messages for good. Events.OpStable follows with the returned Op when the removal is stable.
+	// Remove drops messages for good. Events.OpStable follows with the returned Op when the removal is stable. For ReasonAcked and
+	// ReasonPurged, that includes the missing positions in the ranges, which then no longer count as lost.
 	Remove(rs []backingqueue.Range, reason Reason) (Op, error)
-	// Consumed says that a consumer has acknowledged a message. If a disk has lost the message since its delivery, it does not count as
-	// lost.
-	Consumed(seq uint64) error
 	// ConfirmConsumed says that a message needs no disk any more, because a consumer has processed it. If the queue's policy allows that,
 	// Events.Confirmable follows without waiting for the disks.
 	ConfirmConsumed(seq uint64)
-	// PurgeLost gives up the lost messages that another copy might still bring back. The Op is that of Remove, or 0 if there are none.
-	PurgeLost() (Op, error)
 	// Delivered marks messages as delivered, lazily. If the queue counts attempts, the other copies are told at once.
 	Delivered(rs []backingqueue.Range, counted bool) error
 	// IsMarkedDelivered reports whether a message is marked as delivered. It reads nothing from the disk.
@@ -84,6 +80,10 @@ type Backing interface {
 	Priority(seq uint64) (priority uint8, known bool)
 	// Next returns the lowest position, not below from, that holds a message.
 	Next(from uint64) (seq uint64, ok bool)
+	// NextMissing returns the lowest missing position that is not below from. A missing position is that of a lost message, which another
+	// copy may still give back. MissingCount is the number of such messages.
+	NextMissing(from uint64) (seq uint64, ok bool)
+	MissingCount() int
 	// EpochOf returns the epoch of the master that assigned the position seq.
 	EpochOf(seq uint64) uint64
 	Stats() backingqueue.Stats
@@ -115,6 +115,8 @@ type Events interface {
 	WindowOpen()
 	// Restored says that lost messages are back in their old positions. They may have been delivered before.
 	Restored(rs []backingqueue.Range)
+	// MissingChanged says that the missing positions have changed in another way than by Restored or Remove, as when a disk loses messages.
+	MissingChanged()
 }
 
 // OriginTable is an optional interface of a Backing that gives access to the table of origins. Without it,

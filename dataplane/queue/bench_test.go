@@ -65,9 +65,9 @@ func (b *thin) Refuse(backingqueue.OriginID, uint64) (queue.PublishResult, error
 }
 func (b *thin) AttachOrigin(backingqueue.OriginID, uint64) error { return nil }
 func (b *thin) CloseOrigin(backingqueue.OriginID) error          { return nil }
-func (b *thin) PurgeLost() (queue.Op, error)                     { return 0, nil }
+func (b *thin) MissingCount() int                                { return 0 }
 func (b *thin) ConfirmConsumed(uint64)                           {}
-func (b *thin) Consumed(uint64) error                            { return nil }
+func (b *thin) NextMissing(uint64) (uint64, bool)                { return 0, false }
 func (b *thin) IsMarkedDelivered(uint64) bool                    { return false }
 func (b *thin) Returns(uint64) int                               { return 0 }
 func (b *thin) RetryTime(uint64) clock.Even                      { return 0 }

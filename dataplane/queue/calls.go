@@ -206,7 +206,7 @@ func (p *Process) prepareDelete(n *node, m *protocol.Call) {
 		p.frozenBy = n
 		n.send(&protocol.Reply{
 			Header: n.head(), ID: m.ID, Messages: uint64(count), Consumers: uint64(p.consumers.count),
-			Unacked: uint64(len(p.unacked) + p.letters.count()),
+			Unacked: uint64(p.outstanding() + p.letters.count()),
 		})
 	}
 }

@@ -37,7 +37,7 @@
 //     acknowledgements until those are stable. A node that has to keep too many is throttled: its consumers get no deliveries.
 //   - A member of the reserve may continue the queue after an outage, and has missed all removals since it left.
 //   - A message is lost if a disk has damaged it, or if a copy without it was promoted. Another copy may bring it back, either to its old
-//     position or from quarantine.
+//     position or from quarantine. A lost message whose position is known is late (late.go).
 //   - A death mark is a stored reason why a message has died.
 //   - A return gives a delivered message back to the queue. An attempt is a delivery that counts towards the delivery limit. A delivery to
 //     a shovel, a federation link or a migration worker is carried, and is no attempt.

@@ -1,7 +1,9 @@
 package queue_test
 
 import (
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sort"
 
 	"warren/dataplane/queue"
@@ -29,11 +31,10 @@ type fake struct {
 	lossyUpTo       map[backingqueue.OriginID]uint64 // promoted without being synchronised: what its table had
 	publishes       int                              // unpersisted
 	closed          int
-	purgesOfLost    int
-	consumed        []uint64       // the positions that were reported as acknowledged
-	lacksPriorities bool           // as a store of an earlier release does
-	read            func()         // called by Get; nil: nothing
-	markedAt        map[uint64]int // the length of log when a count was set; only death marks reach the next master
+	missing         map[uint64]backingqueue.Entry // the lost messages that may come back
+	lacksPriorities bool                          // as a store of an earlier release does
+	read            func()                        // called by Get; nil: nothing
+	markedAt        map[uint64]int                // the length of log when a count was set; only death marks reach the next master
 
 	consumerStats queue.ConsumerStats // as the master has stored them last
 	logPersisted  func(end uint64)    // tells a stream how far all copies have it on disk
@@ -54,7 +55,7 @@ type fakeRepeat struct {
 }
 
 type fakeOp struct {
-	kind   byte // p publish, f refuse, r remove, d delivered, a attach, c close, n new master, l loss
+	kind   byte // p publish, f refuse, r remove, d delivered, a attach, c close, n new master, l loss, m missing position
 	origin backingqueue.OriginID
 	number uint64
 	entry  backingqueue.Entry
@@ -65,7 +66,7 @@ type fakeOp struct {
 
 func newFake(epoch uint64, window int) *fake {
 	f := &fake{
-		Contents: queuetest.NewContents(), window: window, markedAt: map[uint64]int{},
+		Contents: queuetest.NewContents(), window: window, markedAt: map[uint64]int{}, missing: map[uint64]backingqueue.Entry{},
 		table: map[backingqueue.OriginID]*backingqueue.Origin{}, refs: map[uint64]backingqueue.OriginID{},
 		refused: map[fakeKey]bool{}, lossyUpTo: map[backingqueue.OriginID]uint64{},
 	}
@@ -123,6 +124,20 @@ func (f *fake) append(op fakeOp) int {
 		f.refused[fakeKey{op.origin, op.number}] = true
 	case 'r':
 		f.Drop(op.ranges)
+		if op.reason == queue.ReasonAcked || op.reason == queue.ReasonPurged {
+			maps.DeleteFunc(f.missing, func(seq uint64, _ backingqueue.Entry) bool {
+				return slices.ContainsFunc(op.ranges, func(g backingqueue.Range) bool { return g.First <= seq && seq <= g.Last })
+			})
+		}
+	case 'm':
+		seq := op.entry.Seq
+		count, due := f.Returns(seq), f.RetryTime(seq)
+		f.Drop([]backingqueue.Range{{First: seq, Last: seq}})
+		f.missing[seq] = op.entry
+		if count > 0 {
+			f.Contents.SetReturns(seq, count)
+			f.Contents.SetRetryTime(seq, due)
+		}
 	case 'l':
 		f.Drop(op.ranges)
 		for id, o := range f.table {
@@ -235,17 +250,7 @@ func (f *fake) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op, e
 	return queue.Op(f.append(fakeOp{kind: 'r', ranges: rs, reason: reason})), nil
 }
 
-func (f *fake) Consumed(seq uint64) error {
-	f.consumed = append(f.consumed, seq)
-	return nil
-}
-
 func (f *fake) ConfirmConsumed(uint64) {}
-
-func (f *fake) PurgeLost() (queue.Op, error) {
-	f.purgesOfLost++
-	return 0, nil
-}
 
 func (f *fake) SetReturns(seq uint64, count int) {
 	f.Contents.SetReturns(seq, count)
@@ -300,4 +305,15 @@ func (f *fake) Origins() []backingqueue.Origin {
 	}
 	sort.Slice(os, func(i, j int) bool { return os[i].Ref < os[j].Ref })
 	return os
+}
+
+func (f *fake) MissingCount() int { return len(f.missing) }
+
+func (f *fake) NextMissing(from uint64) (next uint64, ok bool) {
+	for seq := range f.missing {
+		if seq >= from && (!ok || seq < next) {
+			next, ok = seq, true
+		}
+	}
+	return next, ok
 }

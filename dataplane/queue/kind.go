@@ -59,6 +59,9 @@ func (p *Process) Restored(rs []backingqueue.Range) {
 			p.attempts.markInDoubt(rs)
 		}
 		p.kind.regained(rs)
+		if !p.ready.closed {
+			p.bodiesArrived(rs)
+		}
 	}
 }
 

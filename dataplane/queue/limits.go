@@ -28,13 +28,14 @@ func (p *Process) exceedsLimits(messages int, bytes int64) bool {
 	return messages > 0 || bytes > 0
 }
 
-// RoomReserved returns for how many lost messages a queue that drops its head keeps room, because another copy may still give them back.
-// They return to the head, so they would be the first to be dropped.
+// RoomReserved returns for how many late messages a queue that drops its head keeps room, because another copy may still give them back.
+// The room is kept only from senders that must push no message out, such as an operator's move.
 func (p *Process) RoomReserved() int {
-	if p.opt.Copies == nil || !p.hasLengthLimit() || p.set.Overflow != DropHead {
+	waiting := p.lateWaiting()
+	if waiting == 0 || !p.hasLengthLimit() || p.set.Overflow != DropHead || p.opt.Copies == nil || !p.opt.Copies.MayRegain() {
 		return 0
 	}
-	return p.opt.Copies.RecoverableCount()
+	return waiting
 }
 
 // ReservesAllRoom reports whether the room that is reserved for so many lost messages leaves none for others. The sizes of lost messages
@@ -63,11 +64,15 @@ func (p *Process) excess(messages int, bytes int64) (overLength int, overBytes i
 	return overLength, overBytes
 }
 
-// mustTrim reports whether the queue has to drop messages from its head, because it exceeds its limits even as raised after a restore or a
-// switch of sites (surplus.go). It drops nothing while messages that were adopted from another cluster are exempt (exemption.go).
-func (p *Process) mustTrim() bool {
-	return p.hasLengthLimit() && p.set.Overflow == DropHead && p.active() && p.exceedsRaisedLimits(0, 0) && p.adoptionExemption.origin == nil
+// dropsHead reports whether the queue drops messages from its head beyond a length limit. It drops nothing while messages that were adopted
+// from another cluster are exempt (exemption.go).
+func (p *Process) dropsHead() bool {
+	return p.hasLengthLimit() && p.set.Overflow == DropHead && p.active() && p.adoptionExemption.origin == nil
 }
+
+// mustTrim reports whether the queue has to drop messages from its head, because it exceeds its limits even as raised after a restore or a
+// switch of sites (surplus.go).
+func (p *Process) mustTrim() bool { return p.dropsHead() && p.exceedsRaisedLimits(0, 0) }
 
 // pendingTrimCount is how many messages beyond its length limit the queue is going to drop, because one Flush could not drop them all.
 func (p *Process) pendingTrimCount() int {
@@ -84,6 +89,7 @@ func (p *Process) trim() {
 	if p.adoptionExemption.limits != p.limits() {
 		p.endAdoptedExemption()
 	}
+	p.trimLate()
 	if !p.mustTrim() {
 		return
 	}

@@ -124,24 +124,3 @@ func TestMissingMessageCountsTowardsThePrefetchAfterItsArrival(t *testing.T) {
 	r.ack("b", 1, "m")
 	r.want("b1 n")
 }
-
-// The Backing counts a message that it lacks as lost, unless it hears that a consumer has acknowledged it.
-func TestOnlyAcknowledgedMessagesAreReportedAsConsumed(t *testing.T) {
-	r := newRig(t, queue.Options{})
-	r.fill("a b c d")
-	r.consume("c", 1, origin.Consume{})
-	r.ack("c", 1, "a")
-	r.reject("c", 1, "b")
-	wantEqual(t, "consumed", r.b.consumed, []uint64{1})
-	r.stable()
-	r.pub("b", 1, "e")
-	r.cut["c"] = true
-	r.ack("c", 1, "c", "e") // the next master will use the position of e for another message
-	r.reject("c", 1, "d")
-	r.failover("a", r.b.persisted, false)
-	r.die("b")
-	r.b.Drop(ranges(3, 4))
-	r.cut["c"] = false
-	r.relink("c")
-	wantEqual(t, "consumed under the next master", r.b.consumed, []uint64{3})
-}

@@ -117,6 +117,7 @@ type Process struct {
 	// unacked holds the outstanding messages by position. unackedBytes is the size of their bodies.
 	unacked      map[uint64]unacked
 	unackedBytes int64
+	late         late
 	drops        drops      // delivered without acknowledgement
 	nextExpiry   clock.Even // when kind.expire must be called next, or 0
 
@@ -187,7 +188,7 @@ func (p *Process) reset() {
 	p.origins = map[backingqueue.OriginID]*originState{}
 	p.missing = map[missingKey]*missing{}
 	p.pins, p.unpinned = map[backingqueue.OriginID]int{}, nil
-	p.unacked, p.unackedBytes, p.drops = map[uint64]unacked{}, 0, drops{}
+	p.unacked, p.unackedBytes, p.late, p.drops = map[uint64]unacked{}, 0, late{}, drops{}
 	p.nextExpiry, p.stableWithheld, p.waiting = 0, 0, false
 	p.calls, p.purges, p.delayed, p.frozenBy = nil, nil, 0, nil
 	p.handingOver, p.catchUpUntil, p.heldRestore, p.adoptionExemption = false, 0, heldRestore{}, adoptionExemption{}
@@ -231,6 +232,7 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.restores.load()
 	p.loadAdoptedExemption()
 	p.letters.loadMarked()
+	p.MissingChanged()
 	p.loadRetries()
 	p.loadConsumerStats()
 	// The count at DoubtMarkerPosition is the position below which "delivered" marks stand for no attempt. 0 means that none is stored yet.

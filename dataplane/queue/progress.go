@@ -73,7 +73,7 @@ type standing struct{ length, finished, repeats int64 }
 // standing returns the present figures. Deliveries without acknowledgement count as finished.
 func (p *Process) standing() standing {
 	taken := int64(p.stats.counters[info.DeliveredNoAck] + p.stats.counters[info.GetNoAck])
-	return standing{int64(p.readyCount() + len(p.unacked)), p.progress.finished + taken, p.progress.repeats}
+	return standing{int64(p.readyCount() + p.outstanding()), p.progress.finished + taken, p.progress.repeats}
 }
 
 // sampleTrend takes a new sample whenever a period has passed, so that ConsumerProgress can report the change over at least one period. It is called

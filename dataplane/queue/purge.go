@@ -72,12 +72,9 @@ func (p *Process) answerPurges() {
 }
 
 // purge removes the messages that are ready or wait for a retry, except those at the positions spared, and also the
-// dead letters that restores hold back. It returns how many it removed. Lost messages do not return after a purge.
+// dead letters that restores hold back. It returns how many it removed, without the late messages, which go too.
 func (p *Process) purge(spared ...uint64) int {
 	p.purgedEpoch = p.epoch
-	op, err := p.b.PurgeLost()
-	p.fail("purge lost messages", err)
-	p.lastOp = max(p.lastOp, op)
 	letters := p.letters.purgeHeld(func(*openRestore) bool { return true })
 	return letters + p.purgeReady(spared)
 }
@@ -88,7 +85,19 @@ func (p *Process) purge(spared ...uint64) int {
 func (p *Process) purgeReady(spared []uint64) int {
 	stats := p.b.Stats()
 	count := p.length() - len(spared)
-	if count == 0 {
+	first, last := stats.FirstSeq, stats.LastSeq
+	if seq, anyLate := p.b.NextMissing(0); anyLate {
+		if stats.Messages == 0 || seq < first {
+			first = seq
+		}
+		last = stats.NextSeq - 1
+		defer p.MissingChanged()
+		for seq := range p.b.DeathMarks() {
+			if p.set.DeadLetter && p.isLate(seq) {
+				spared = append(spared, seq)
+			}
+		}
+	} else if count == 0 {
 		return 0
 	}
 	held := make([]uint64, 0, len(p.unacked)+p.letters.count()+p.drops.messages+len(spared))
@@ -107,15 +116,14 @@ func (p *Process) purgeReady(spared []uint64) int {
 	}
 	slices.Sort(held)
 	var rs []backingqueue.Range
-	first := stats.FirstSeq
 	for _, seq := range held {
 		if seq > first {
 			rs = append(rs, backingqueue.Range{First: first, Last: seq - 1})
 		}
 		first = max(first, seq+1)
 	}
-	if first <= stats.LastSeq {
-		rs = append(rs, backingqueue.Range{First: first, Last: stats.LastSeq})
+	if first <= last {
+		rs = append(rs, backingqueue.Range{First: first, Last: last})
 	}
 	p.remove(rs, ReasonPurged)
 	p.countPurged(count)

@@ -220,13 +220,24 @@ func (r *ready) first() (l int, e backingqueue.Entry, ok bool) {
 	return 0, e, false
 }
 
+// lowestHead returns the lowest position among the next messages of all levels, or the highest possible one if no message is ready.
+func (r *ready) lowestHead() uint64 {
+	lowest := uint64(math.MaxUint64)
+	for l := range r.levelCount() {
+		if seq, _, ok := r.headOf(l); ok {
+			lowest = min(lowest, seq)
+		}
+	}
+	return lowest
+}
+
 // readyCount is the number of messages that can be delivered now.
 func (p *Process) readyCount() int { return max(0, p.length()-p.retries.count) }
 
 // length counts the messages that are ready, or wait for a retry. It leaves out the stored messages that are unacknowledged, dead letters,
 // or already delivered without acknowledgement (drops).
 func (p *Process) length() int {
-	return max(0, p.b.Stats().Messages-len(p.unacked)-p.letters.count()-p.drops.messages)
+	return max(0, p.b.Stats().Messages-p.outstanding()-p.letters.count()-p.drops.messages)
 }
 
 // purged forgets all ready messages after a purge, which has removed those up to the position last.

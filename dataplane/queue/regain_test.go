@@ -1,6 +1,8 @@
 package queue_test
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"warren/dataplane/message"
@@ -51,7 +53,7 @@ func TestOperatorsLeaveRoomForMessagesThatMayReturn(t *testing.T) {
 		room        int
 	}{
 		"length":              {queue.Settings{MaxLength: limit(3)}, 2, 1},
-		"length, all taken":   {queue.Settings{MaxLength: limit(3)}, 5, 0},
+		"length, all taken":   {queue.Settings{MaxLength: limit(3)}, 3, 0},
 		"bytes":               {queue.Settings{MaxBytes: limit(1000)}, 1, 0},
 		"bytes, none returns": {queue.Settings{MaxBytes: limit(1000)}, 0, 3},
 		"no limit":            {queue.Settings{}, 2, 3},
@@ -59,6 +61,8 @@ func TestOperatorsLeaveRoomForMessagesThatMayReturn(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, queue.Options{Copies: &damagedCopies{recoverable: c.recoverable}})
+			r.fill(strings.Repeat("lost ", c.recoverable))
+			r.promoteWithout(slices.Clone(r.b.Seqs)...)
 			r.set(c.settings)
 			wantEqual(t, "room for a restore", r.beginRestore(false).RoomFor(backup("a b c")), c.room)
 			for range 3 {
@@ -73,6 +77,8 @@ func TestOperatorsLeaveRoomForMessagesThatMayReturn(t *testing.T) {
 
 func TestClientsTakeTheRoomOfMessagesThatMayReturn(t *testing.T) {
 	r := newRig(t, queue.Options{Copies: &damagedCopies{recoverable: 2}})
+	r.fill("lost lost")
+	r.promoteWithout(1, 2)
 	r.set(queue.Settings{MaxLength: limit(2), MaxBytes: limit(1000)})
 	r.fill("a b")
 	r.wantHeld("a b")
@@ -113,11 +119,10 @@ func (c *recorder) RecordPurge() uint64 {
 	return c.purges
 }
 
-func TestPurgeGivesLostMessagesUpAndWaitsForItsRecord(t *testing.T) {
+func TestPurgeWaitsForItsRecord(t *testing.T) {
 	r := newRig(t, queue.Options{Purges: &recorder{purges: 6}})
 	r.called(r.atts["c"].Purge(ch(1)))
 	r.stable()
-	wantEqual(t, "purges of lost messages in an empty queue", r.b.purgesOfLost, 1)
 	r.proc.PurgeRecorded(6)
 	r.run()
 	wantEqual(t, "answer before the purge is recorded", r.call, nil)

@@ -45,7 +45,9 @@ func (p *Process) scheduleRetry(seq uint64) {
 // scheduleRetryAt withholds a message until due, and stores that time for later masters.
 func (p *Process) scheduleRetryAt(seq uint64, due clock.Even) {
 	p.b.SetRetryTime(seq, due)
-	p.retries.add(seq, due)
+	if !p.isLate(seq) { // a late message begins to wait when its body has arrived
+		p.retries.add(seq, due)
+	}
 }
 
 // postponeReplayedRequeue starts the retry delay for a requeue that a node had sent to the previous master, which may not have received it.
@@ -75,7 +77,7 @@ func (t *term) cancelRetry(seq uint64) {
 func (p *Process) loadRetries() {
 	p.retries.times = p.b
 	for seq, due := range p.b.RetryTimes() {
-		if due > p.now {
+		if due > p.now && !p.isLate(seq) {
 			p.retries.add(seq, due)
 		}
 	}

@@ -7,7 +7,7 @@ import "warren/dataplane/base/info"
 // owner reports the forecast with the queue's figures. It is nil if the consumers hold nothing. route reports whether the queue's dead
 // letters may reach a queue, and names those target queues that have a length limit.
 func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info.ReturnLoss {
-	if !p.active() || len(p.unacked) == 0 {
+	if !p.active() || p.outstanding() == 0 {
 		return nil
 	}
 	loss := &info.ReturnLoss{}
@@ -28,8 +28,8 @@ func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info
 	}
 	// The surplus is by how much the length limits are raised after a restore or a switch of sites.
 	if s := &p.restores.surplus; p.set.Overflow == DropHead {
-		messages, bytes := p.excess(len(p.unacked)-s.messages, p.unackedBytes-s.bytes)
-		loss.SetOverflow(uint64(len(p.unacked)), int64(messages), bytes)
+		messages, bytes := p.excess(p.outstanding()-s.messages, p.unackedBytes-s.bytes)
+		loss.SetOverflow(uint64(p.outstanding()), int64(messages), bytes)
 	}
 	if p.plain.expiring {
 		p.countExpired(loss)

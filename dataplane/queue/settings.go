@@ -120,6 +120,6 @@ func (p *Process) SetTime(now clock.Even) {
 	p.ready.bias.advance(now)
 	p.stats.window.Roll(now, &p.stats.counters)
 	if p.stats.growth.Due(now) && p.active() {
-		p.stats.growth.Measure(now, p.readyCount(), len(p.unacked))
+		p.stats.growth.Measure(now, p.readyCount(), p.outstanding())
 	}
 }

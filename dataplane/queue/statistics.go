@@ -55,7 +55,7 @@ type Consumer struct {
 // Counters returns the present figures of the queue. Lent messages, which an operator is moving, count as unacknowledged.
 func (p *Process) Counters() Counters {
 	c := Counters{
-		Unacked: len(p.unacked) + p.letters.lent, Consumers: p.consumers.count, Defects: p.stats.defects,
+		Unacked: p.outstanding() + p.letters.lent, Consumers: p.consumers.count, Defects: p.stats.defects,
 		DeadLetters: p.letters.count() - p.letters.lent, Held: p.heldCount(),
 		UnackedBytes: p.unackedBytes, Messages: p.stats.window.Messages(&p.stats.counters), Active: p.stats.window.Since(), Discards: p.stats.discards,
 		Rejected: p.stats.discards.Rejected + p.stats.requeued,

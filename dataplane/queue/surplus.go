@@ -66,7 +66,7 @@ func (p *Process) reviewSurplus() {
 	if unconcerned || !p.active() {
 		return
 	}
-	drops, over := p.hasLengthLimit() && p.set.Overflow == DropHead, p.exceedsLimits(len(p.unacked), p.unackedBytes)
+	drops, over := p.hasLengthLimit() && p.set.Overflow == DropHead, p.exceedsLimits(p.outstanding(), p.unackedBytes)
 	lowered := s.limits != limits{} && p.limits().below(s.limits)
 	switch stats := p.b.Stats(); {
 	// The first case raises the surplus. The second keeps it while surplus messages are still stored, or while the queue with its

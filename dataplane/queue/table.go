@@ -30,8 +30,6 @@ type KeyDecoder interface {
 type Copies interface {
 	// MayRegain reports whether another copy may still give back messages that this disk has lost.
 	MayRegain() bool
-	// RecoverableCount returns how many lost messages another copy may still give back.
-	RecoverableCount() int
 }
 
 // Change is what a message does to the row of its key.

@@ -199,8 +199,7 @@ func TestNewMasterAnswersNoLookupBeforeItHasReadTheTable(t *testing.T) {
 // damagedCopies says how many lost messages may come back.
 type damagedCopies struct{ recoverable int }
 
-func (c *damagedCopies) MayRegain() bool       { return c.recoverable > 0 }
-func (c *damagedCopies) RecoverableCount() int { return c.recoverable }
+func (c *damagedCopies) MayRegain() bool { return c.recoverable > 0 }
 
 // regain has a message that the disk had lost come back in its old position.
 func (r *rig) regain(seq uint64) {
@@ -210,6 +209,7 @@ func (r *rig) regain(seq uint64) {
 			r.b.Entries[seq] = op.entry
 		}
 	}
+	delete(r.b.missing, seq)
 	r.b.Seqs = slices.Sorted(maps.Keys(r.b.Entries))
 	r.proc.Restored([]backingqueue.Range{{First: seq, Last: seq}})
 	r.run()

@@ -90,11 +90,11 @@ func (s *store) Find(backingqueue.OriginID, uint64) (uint64, bool) { return 0, f
 
 func (s *store) EpochOf(uint64) uint64 { return s.epoch }
 
-// Consumed implements queue.Backing.
-func (s *store) Consumed(uint64) error { return nil }
+// NextMissing implements queue.Backing.
+func (s *store) NextMissing(uint64) (uint64, bool) { return 0, false }
 
 // ConfirmConsumed implements queue.Backing. It only counts the calls.
 func (s *store) ConfirmConsumed(uint64) { s.finalAcks++ }
 
-// PurgeLost implements queue.Backing.
-func (s *store) PurgeLost() (queue.Op, error) { return 0, nil }
+// MissingCount implements queue.Backing.
+func (s *store) MissingCount() int { return 0 }

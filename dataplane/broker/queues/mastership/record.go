@@ -34,6 +34,7 @@ func RingMember(m state.Member) gm.Member {
 func Assignment(q *state.Queue) mirror.Assignment {
 	a := mirror.Assignment{
 		Mirrored: q.HasRing(), Status: mirror.Running, Epoch: q.Epoch, LastLossEpoch: q.LastLossEpoch, Purge: q.Purge,
+		LastGapEpoch: q.LastGapEpoch(), ReportsFollowing: q.AwaitsFollowingReport(), MayWithdraw: q.MayWithdrawPromotion(), Holders: q.Holders(),
 		Durable: q.Durable, StoreAll: q.PersistsTransient(), ConfirmConsumed: q.ConfirmsConsumed(),
 		// LastSynchronised is set when the queue goes down, and kept until the revived master acts. So a running queue that has it is still
 		// recovering.
@@ -64,4 +65,19 @@ func Assignment(q *state.Queue) mirror.Assignment {
 		}
 	}
 	return a
+}
+
+// PredecessorAfter returns the master before the queue's last promotion with loss, when the record was is followed by now. A record from
+// before state.FeatureRelease9 does not name that master, so it is known only to a node that has seen the promotion. known is the result
+// for the record was.
+func PredecessorAfter(known mirror.Predecessor, was, now *state.Queue) mirror.Predecessor {
+	switch p := now.LossyPromotion; {
+	case p != nil:
+		return mirror.Predecessor{Node: p.Predecessor, LastLossEpoch: p.EarlierLossEpoch}
+	case now.LastLossEpoch == was.LastLossEpoch:
+		return known
+	case now.LastLossEpoch == was.Epoch+1:
+		return mirror.Predecessor{Node: was.Master, LastLossEpoch: was.LastLossEpoch}
+	}
+	return mirror.Predecessor{}
 }

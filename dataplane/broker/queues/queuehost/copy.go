@@ -81,22 +81,21 @@ type queueCopy struct {
 	mayRememberLetters atomic.Bool                 // It may remember dead letters from other queues, so the sweeper must ask it.
 	record             atomic.Pointer[state.Queue] // q, for other goroutines
 
-	log                *slog.Logger
-	q                  *state.Queue
-	args               door.Table // q's decoded arguments; other copies may share the table
-	replica            *mirror.Replica
-	store              *snapshot.Tap  // the replica's storage, wrapped so that backups can watch it
-	found, unwritten   bool           // as of the opening of the store; see mastership.Disk
-	doubted            bool           // see mastership.Remains
-	ring               *driver.Member // the replica's membership in the ring, once it has joined
-	process            *queue.Process
-	lackedLease        bool                         // it is master, and lacked a lease in the last batch
-	timeSetInBatch     bool                         // the process has been told the time in this batch
-	now                clock.Even                   // that time
-	unseen             mastership.RedeliveryTracker // whether an earlier master may have delivered without this copy's knowledge
-	followedToEndEpoch uint64                       // the last epoch that this copy followed until the queue went down
-	wakeAt             clock.Even                   // when the next evWake is scheduled
-	flushAgain         bool                         // something was done after the last Flush
+	log              *slog.Logger
+	q                *state.Queue
+	args             door.Table // q's decoded arguments; other copies may share the table
+	replica          *mirror.Replica
+	store            *snapshot.Tap  // the replica's storage, wrapped so that backups can watch it
+	found, unwritten bool           // as of the opening of the store; see mastership.Disk
+	doubted          bool           // see mastership.Remains
+	ring             *driver.Member // the replica's membership in the ring, once it has joined
+	process          *queue.Process
+	lackedLease      bool                         // it is master, and lacked a lease in the last batch
+	timeSetInBatch   bool                         // the process has been told the time in this batch
+	now              clock.Even                   // that time
+	unseen           mastership.RedeliveryTracker // whether an earlier master may have delivered without this copy's knowledge
+	wakeAt           clock.Even                   // when the next evWake is scheduled
+	flushAgain       bool                         // something was done after the last Flush
 	// failed says that the copy takes no further event, because the incarnation ends or the node's whole store has failed.
 	failed bool
 	// asked says that somebody has asked for the figures, so they are cached if the queue is idle.
@@ -104,7 +103,7 @@ type queueCopy struct {
 	failures     traffic.Failures
 	purges       uint64             // how many purges RecordPurge has numbered
 	second       *secondCopy        // nil until a confirm has waited for a mirror
-	predecessor  mirror.Predecessor // the master of the epoch before
+	predecessor  mirror.Predecessor // see mastership.PredecessorAfter
 	visitorNotes copyaccess.Notes
 	agenda       agenda
 

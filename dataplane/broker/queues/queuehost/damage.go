@@ -78,7 +78,7 @@ func (c *queueCopy) MayRegain() bool {
 	return c.replica.Retrieving() || mayBeElsewhere
 }
 
-// RecoverableCount implements queue.Copies. It returns how many lost messages may still return to the queue.
+// RecoverableCount returns how many lost messages may still return to the queue.
 func (c *queueCopy) RecoverableCount() int {
 	if !c.MayRegain() {
 		return 0

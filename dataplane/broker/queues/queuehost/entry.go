@@ -1,6 +1,7 @@
 package queuehost
 
 import (
+	"slices"
 	"time"
 
 	"warren/dataplane/broker/queues/mastership"
@@ -12,6 +13,9 @@ type entry struct {
 	c           *queueCopy
 	offeredTo   string // the master's node, while the copy is asking it for admission
 	isCandidate bool   // the copy is a candidate to continue the queue
+
+	downEpoch uint64 // the epoch in which this copy last saw its queue go down
+	followed  bool   // the copy was following the master until then
 
 	fallbackEpoch uint64        // the epoch in which this copy, as a fallback, began to wait for a complete one
 	fallbackAt    time.Duration // when the wait for a complete copy ends in fallbackEpoch
@@ -75,11 +79,23 @@ func (e *entry) prepareRecovery() error {
 			return err
 		}
 	}
-	if c.q.Fallback() == self {
+	switch withdraws := slices.Contains(c.q.Fallbacks, self) && e.downEpoch == c.q.Epoch && !e.followed; {
+	case withdraws && c.host.featureEnabled(state.FeatureRelease9):
+		report := &state.ReportFollowing{Queue: c.q.ID, Epoch: c.q.Epoch, Node: self, Incarnation: c.host.cfg.Self.Incarnation}
+		e.proposeRecovery(taskFallback, report)
+	case c.q.Fallback() == self:
 		e.proposeFallbackPromotion()
 	}
 	return nil
 }
+
+// noteDown is called when a record says that the queue has gone down, before that record takes effect.
+func (e *entry) noteDown() {
+	e.downEpoch, e.followed = e.c.q.Epoch, e.c.replica != nil && e.c.replica.IsFollowing()
+}
+
+// followedUntilDown reports whether this copy is known to have followed the master of an epoch until the queue went down.
+func (e *entry) followedUntilDown(epoch uint64) bool { return e.downEpoch == epoch && e.followed }
 
 // proposeFallbackPromotion proposes the promotion of this unsynchronised copy after RecoveryWait, as its policy allows. If a complete copy returns
 // before, the new record cancels the proposal.

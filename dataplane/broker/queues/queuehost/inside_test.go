@@ -272,23 +272,6 @@ func TestStalledPromotionIsLoggedAfterALeaseAndHalfAMinute(t *testing.T) {
 	}, lines.configure)
 }
 
-func TestCopyKnowsItsPredecessorOnlyIfItHasMissedNoEpoch(t *testing.T) {
-	inWorld(t, 2, func(t *testing.T, w *world) {
-		q := w.mirroredQueue(1)
-		w.nodes[1].inCopy(q, func(c *queueCopy) {
-			present, known := c.q, mirror.Predecessor{Node: "known"}
-			for behind, want := range []mirror.Predecessor{known, {Node: "earlier"}, {}} {
-				earlier := *present
-				earlier.Epoch, earlier.Master = present.Epoch-uint64(behind), "earlier"
-				c.q, c.predecessor = &earlier, known
-				wantEqual(t, "error", c.assign(present), nil)
-				wantEqual(t, "predecessor", c.predecessor, want)
-			}
-			wantEqual(t, "epoch that it has followed to an outage", c.followedToEndEpoch, 0)
-		})
-	})
-}
-
 func TestStoreIsBlankUntilItHasAMetaOrHasUsedAPosition(t *testing.T) {
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		for id, c := range []struct {

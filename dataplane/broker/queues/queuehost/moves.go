@@ -278,9 +278,3 @@ func (h *Host) isMovable(c *queueCopy, fit func(node string) bool) bool {
 	q, ok := h.queue(uint64(c.id))
 	return ok && q.Master == h.cfg.Self.Name && len(mastership.MoveTargets(q, fit)) > 0
 }
-
-// queue returns a queue's newest record in the metadata.
-func (h *Host) queue(id uint64) (q *state.Queue, ok bool) {
-	h.cfg.Metadata.View(func(s *state.State) { q, ok = s.QueueByID(id) })
-	return q, ok
-}

@@ -57,19 +57,14 @@ func (c *queueCopy) configure() {
 // view, the replica gets the record. If the record makes it master, it starts to wait until the old master's leases have expired.
 func (c *queueCopy) assign(q *state.Queue) error {
 	c.unseen.Note(c.q, q) // notes whether a master may have made deliveries unknown here
-	if c.q.Status == state.QueueRunning && q.Status == state.QueueDown && c.replica != nil && c.replica.IsFollowing() {
-		c.followedToEndEpoch = c.q.Epoch
+	if c.q.Status == state.QueueRunning && q.Status == state.QueueDown {
+		c.entry.noteDown()
 	}
 	if !bytes.Equal(c.q.Arguments, q.Arguments) {
 		c.readArguments(q)
 		c.process.Alter(declare.OptionsOf(q, c.args))
 	}
-	// The predecessor is the master of the epoch just before, which is unknown if this copy has missed an epoch.
-	if q.Epoch == c.q.Epoch+1 {
-		c.predecessor = mirror.Predecessor{Node: c.q.Master, LastLossEpoch: c.q.LastLossEpoch}
-	} else if q.Epoch != c.q.Epoch {
-		c.predecessor = mirror.Predecessor{}
-	}
+	c.predecessor = mastership.PredecessorAfter(c.predecessor, c.q, q)
 	c.q = q
 	c.record.Store(q)
 	c.configure()
@@ -106,10 +101,10 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	}
 	a := mastership.Assignment(q)
 	// MissedPreviousEpoch is set unless this copy followed the previous epoch's master until the queue went down.
-	a.Sync, a.MissedPreviousEpoch = c.syncing.policy(q), c.followedToEndEpoch+1 != q.Epoch
+	a.Sync, a.MissedPreviousEpoch = c.syncing.policy(q), !c.entry.followedUntilDown(q.Epoch-1)
 	// With TwoDisks, a persistent message is confirmed only when a mirror has it too, as long as some node can take a mirror (second.go).
 	a.TwoDisks = q.ConfirmsOnTwoDisks()
-	a.Predecessor = c.predecessor
+	a.Predecessor, a.ReleasesHolders = c.predecessor, len(a.Holders) > 0 && c.host.featureEnabled(state.FeatureRelease9)
 	a.Late, _ = q.LateCopy(self.Name)
 	c.reconsiderSecondCopy()
 	if err := c.replica.Assign(a); err != nil {

@@ -31,6 +31,8 @@ type NodeActivity struct {
 	ExpiredWithQueues uint64 `json:"expired_with_queues,omitempty"`
 	// Defects counts the times that a queue or its ring has seen a violation of its protocol.
 	Defects uint64 `json:"defects,omitempty"`
+	// SecondDiskTimeouts counts the times that a master has given up waiting for a second disk, and has confirmed on one.
+	SecondDiskTimeouts uint64 `json:"second_disk_timeouts,omitempty"`
 	// Protocols is Traffic by the protocols of the clients.
 	Protocols []info.ProtocolTraffic `json:"protocols,omitempty"`
 	// QueueTypes counts the consumers' traffic by queue type, and Streams by stream.

@@ -242,7 +242,7 @@ func (a runtimeAdmin) activity(context.Context, admin.None) (admin.NodeActivity,
 	out.Total, out.Sockets, out.Discards = a.n.Traffic.Total(), a.n.Traffic.Sockets.Counts(), a.n.Traffic.Deaths.Discards()
 	out.AbandonedLetters = a.n.Traffic.Deaths.Abandoned()
 	out.ExpiredWithQueues = a.n.Traffic.Deaths.ExpiredWithQueues()
-	out.Defects = a.n.Traffic.Defects.Load()
+	out.Defects, out.SecondDiskTimeouts = a.n.Traffic.Defects.Load(), a.n.Traffic.SecondDiskTimeouts.Load()
 	out.Deaths, out.Protocols = a.n.Traffic.Deaths.All(), a.n.Traffic.Protocols()
 	out.QueueTypes, out.Streams = a.n.Traffic.QueueTypes(), a.n.Traffic.Streams.All()
 	out.Vitals = a.n.Totals()

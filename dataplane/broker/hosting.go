@@ -61,7 +61,8 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		WillGrace: n.cfg.MQTT.WillGrace, MetadataStale: func() bool { return n.PauseReason() != "" || !inc.stall.confirmedUp() },
 		PauseEnded:  func() clock.Even { return clock.Even(n.pauseEnded.Load()) },
 		QueueLimits: n.cfg.Flow.Queue, MirrorLimits: n.cfg.Flow.Mirror, RingLimits: n.cfg.Flow.Ring, Defects: &n.Traffic.Defects,
-		Lease: n.cfg.Timing.Lease, RecoveryWait: n.cfg.Timing.RecoveryWait,
+		SecondDiskTimeouts: &n.Traffic.SecondDiskTimeouts,
+		Lease:              n.cfg.Timing.Lease, RecoveryWait: n.cfg.Timing.RecoveryWait,
 		ReplaceAfter: n.cfg.Timing.MirrorReplacementDelay, SyncBatch: n.cfg.SyncBatchSize, SyncMaxThroughput: n.cfg.SyncMaxThroughput,
 		SyncThroughput: func() (throughput uint64) {
 			n.meta.View(func(s *state.State) { throughput = s.SyncThroughput() })

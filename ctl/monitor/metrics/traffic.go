@@ -71,6 +71,8 @@ func (c *collector) sendGlobal(f figures) {
 		float64(f.ExpiredWithQueues), label())
 	c.sendAs("warren_protocol_defects_total", "Times that a queue or its ring saw something that its protocol excludes, which shows a bug",
 		float64(f.Defects), label())
+	c.sendAs("warren_second_disk_timeouts_total", "Times that a master gave up waiting for a mirror, and confirmed messages on one disk",
+		float64(f.SecondDiskTimeouts), label())
 	// Deaths counts the messages that queues have dead-lettered or dropped, by cause. The labels are RabbitMQ's, because existing alerts
 	// select the dead letters of classic queues by at_most_once.
 	for _, d := range f.Deaths {

@@ -68,6 +68,8 @@ type Registry struct {
 	Sockets Sockets
 	// Defects counts the violations of Warren's internal protocols that the queues and their replication have detected.
 	Defects atomic.Uint64
+	// SecondDiskTimeouts counts the times that a master on this node has given up waiting for a second disk.
+	SecondDiskTimeouts atomic.Uint64
 	// Streams and queueTypes count deliveries and acknowledgements a second time, by stream and by queue type.
 	Streams    Streams
 	queueTypes map[string]*ByQueueType // by info.GlobalLabel; it never changes

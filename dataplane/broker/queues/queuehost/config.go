@@ -130,6 +130,8 @@ type Config struct {
 	Deaths *traffic.Deaths // counts the messages that queues discard
 	// Defects counts the violations of the protocols' invariants that copies have seen. It may be nil.
 	Defects *atomic.Uint64
+	// SecondDiskTimeouts counts the times that a master has given up waiting for a second disk. It may be nil.
+	SecondDiskTimeouts *atomic.Uint64
 
 	Lease             time.Duration // how long a lease lasts
 	RecoveryWait      time.Duration // how long a queue that is down waits for its last master before another copy continues it

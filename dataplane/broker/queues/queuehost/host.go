@@ -38,6 +38,7 @@ type Host struct {
 	watch               watch             // the masters that wait for their rings
 	probes              *peers.Probes     // finds silent and slow mirrors
 	offers              offers            // tells masters of copies that wait to enter their views
+	admissions          admissions        // orders the masters' requests for mirrors
 	recoveries          recoveries        // chooses which copy continues a queue that is down
 	suspects            *peers.Suspects   // the nodes whose mirrors have slowed or stalled a queue
 	lanes               lanes             // keeps urgent proposals apart from those of idle queues
@@ -273,6 +274,7 @@ func (h *Host) forget(c *queueCopy) {
 		return
 	}
 	delete(h.copies, c.id)
+	h.admissions.stopAwaiting(c.id)
 	switch {
 	case c.newest != nil && c.closedAsKept && !h.isMember(c.newest): // undeleted, and this node has lost its place meanwhile
 		h.makeStale(c.newest, true)

@@ -11,12 +11,17 @@ import (
 	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/link"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/base/retry"
 )
 
 // callOffers offers copies to their masters' node. To offer a copy is to ask the queue's master to admit it to the view. The answer names
-// queues that clients use at the master's node.
+// the queues to offer next. It begins with the awaited queues, whose masters hold confirms back until they get an offer, the longest wait
+// first. Then come endOfAwaited, and other queues that clients use.
 const callOffers = "mirror.offers"
+
+// endOfAwaited is no queue's ID, so nodes of 0.8.0 ignore it. Their own answers lack it.
+const endOfAwaited = 0
 
 const (
 	// offersAtOnce is how many copies one call offers. The next call follows when the master's node has handled them, so mirrors join at
@@ -35,12 +40,14 @@ type offers struct {
 	to map[string]*offerList // by the masters' node; each list has a goroutine
 }
 
-// offerList holds the copies that are offered to the masters on one node. open has all copies that are waiting to enter their views, and
-// added wakes the list's goroutine.
+// offerList holds the copies that are offered to the masters on one node. open has all copies that are waiting to enter their views, each
+// with the time at which its last offer ended, or the zero time if it is due for an offer. added wakes the list's goroutine.
 type offerList struct {
-	open       map[*queueCopy]bool
-	busy, idle []*queueCopy // the copies to offer next; some may have left open meanwhile
-	added      chan struct{}
+	open map[*queueCopy]time.Time
+	// wanted, busy and idle are the copies to offer next, in that order; some may no longer be due. wanted follows the last answer of the
+	// masters' node.
+	wanted, busy, idle []*queueCopy
+	added              chan struct{}
 }
 
 // add offers a copy to its master's node repeatedly, until remove is called.
@@ -49,11 +56,10 @@ func (o *offers) add(master string, c *queueCopy) {
 	defer o.mu.Unlock()
 	l := o.to[master]
 	if l == nil {
-		l = &offerList{open: map[*queueCopy]bool{}, added: make(chan struct{}, 1)}
+		l = &offerList{open: map[*queueCopy]time.Time{}, added: make(chan struct{}, 1)}
 		o.to[master] = l
 		o.host.tasks.Go(func() { o.run(master, l) })
 	}
-	l.open[c] = true
 	l.push(c)
 	select {
 	case l.added <- struct{}{}:
@@ -63,6 +69,7 @@ func (o *offers) add(master string, c *queueCopy) {
 
 // push queues a copy for the next offers. Copies that clients use go first.
 func (l *offerList) push(c *queueCopy) {
+	l.open[c] = time.Time{}
 	if c.actor.IsBusy() {
 		l.busy = append(l.busy, c)
 	} else {
@@ -83,12 +90,12 @@ func (o *offers) remove(master string, c *queueCopy) {
 func (o *offers) run(master string, l *offerList) {
 	ctx := o.host.ctx
 	for pause, again := offerMin, time.Now().Add(offerMin); ctx.Err() == nil; {
-		ids, ended := o.take(master, l)
+		copies, ended := o.take(master, l)
 		switch {
 		case ended:
 			return
-		case len(ids) > 0:
-			o.prioritise(l, o.call(master, ids))
+		case len(copies) > 0:
+			o.prioritise(l, copies, o.call(master, copies))
 			continue
 		}
 		select {
@@ -106,22 +113,23 @@ func (o *offers) run(master string, l *offerList) {
 	}
 }
 
-// take returns the queues to offer next. ended says that no copy is left, and that the list has been dropped.
-func (o *offers) take(master string, l *offerList) (ids []uint64, ended bool) {
+// take returns the copies to offer next. ended says that no copy is left, and that the list has been dropped.
+func (o *offers) take(master string, l *offerList) (copies []*queueCopy, ended bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(l.open) == 0 {
 		delete(o.to, master)
 		return nil, true
 	}
-	for _, next := range []*[]*queueCopy{&l.busy, &l.idle} {
-		for ; len(*next) > 0 && len(ids) < offersAtOnce; *next = (*next)[1:] {
-			if c := (*next)[0]; l.open[c] {
-				ids = append(ids, uint64(c.id))
+	for _, next := range []*[]*queueCopy{&l.wanted, &l.busy, &l.idle} {
+		for ; len(*next) > 0 && len(copies) < offersAtOnce; *next = (*next)[1:] {
+			c := (*next)[0]
+			if offered, waits := l.open[c]; waits && offered.IsZero() {
+				copies, l.open[c] = append(copies, c), time.Now()
 			}
 		}
 	}
-	return ids, false
+	return copies, false
 }
 
 // repeat queues all waiting copies for another offer, and returns their number.
@@ -134,29 +142,50 @@ func (o *offers) repeat(l *offerList) int {
 	return len(l.open)
 }
 
-// prioritise puts the copies of the queues that clients use at the master's node ahead of the idle ones.
-func (o *offers) prioritise(l *offerList, used []uint64) {
-	hurried := o.host.prioritise(used)
+// prioritise follows the offer of some copies. It puts the copies of the queues that the answer names ahead of all others, and has those
+// opened first that are not open yet.
+func (o *offers) prioritise(l *offerList, offered []*queueCopy, answer []uint64) {
+	o.host.prioritise(answer)
+	wanted := make([]*queueCopy, len(answer)) // nil for a queue without a copy here, which is never due
+	for i, id := range answer {
+		wanted[i] = o.host.copy(backingqueue.ID(id))
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	l.busy = append(l.busy, slices.DeleteFunc(hurried, func(c *queueCopy) bool { return !l.open[c] })...)
+	now := time.Now()
+	for _, c := range offered {
+		if !l.open[c].IsZero() {
+			l.open[c] = now
+		}
+	}
+	// If an awaited copy has been offered before, that offer was lost or refused. The copy must not wait for the repeat, which follows
+	// all other copies.
+	for _, c := range wanted[:max(0, slices.Index(answer, endOfAwaited))] {
+		if last, waits := l.open[c]; waits && now.Sub(last) >= offerMin {
+			l.open[c] = time.Time{}
+		}
+	}
+	l.wanted = wanted
 }
 
-// call offers copies to their masters on one node, and returns the queues that clients use there. A failure is only logged, since
-// run repeats the offers.
-func (o *offers) call(master string, ids []uint64) (used []uint64) {
+// call offers copies to their masters on one node, and returns the queues that this node should offer next. A failure is only logged,
+// since run repeats the offers.
+func (o *offers) call(master string, copies []*queueCopy) (wanted []uint64) {
 	h := o.host
+	ids := make([]uint64, len(copies))
+	for i, c := range copies {
+		ids[i] = uint64(c.id)
+	}
 	ctx, cancel := context.WithTimeout(h.ctx, callTimeout)
 	defer cancel()
-	err := Remote{Caller: h.cfg.Peers}.ask(ctx, master, callOffers, ids, &used)
+	err := Remote{Caller: h.cfg.Peers}.ask(ctx, master, callOffers, ids, &wanted)
 	if err != nil && h.ctx.Err() == nil {
 		h.cfg.Log.Debug("could not offer copies to their masters", "peer", master, "copies", len(ids), "error", err)
 	}
-	return used
+	return wanted
 }
 
-// offers answers callOffers. It asks each master on this node to admit the caller's copy, and waits until all have decided. The answer
-// names queues that clients use on this node.
+// offers answers callOffers. It asks each master on this node to admit the caller's copy, and waits until all have decided.
 func (s Server) offers(ctx context.Context, from link.PeerID, body []byte) ([]byte, error) {
 	ids, err := decodeQueueIDs(body)
 	if err != nil {
@@ -172,6 +201,8 @@ func (s Server) offers(ctx context.Context, from link.PeerID, body []byte) ([]by
 		if err == nil && c.actor.PostAlways(step(func() error {
 			if err := c.leases.admit(node); err != nil {
 				c.log.Debug("mirror cannot enter the view yet", "peer", node.Name, "error", err)
+			} else {
+				c.noteOffer(node)
 			}
 			done <- struct{}{}
 			return nil
@@ -186,5 +217,6 @@ func (s Server) offers(ctx context.Context, from link.PeerID, body []byte) ([]by
 			return nil, fmt.Errorf("take the offers of %s: %w", from.Node, ctx.Err())
 		}
 	}
-	return link.Marshal(h.watch.usedQueues(offersAtOnce))
+	awaited := h.admissions.longestWaiting(from.Node, offersAtOnce)
+	return link.Marshal(slices.Concat(awaited, []uint64{endOfAwaited}, h.watch.usedQueues(offersAtOnce-len(awaited))))
 }

@@ -22,7 +22,7 @@ func (h *Host) initPeers() {
 	node := &peers.Node{
 		Name: h.cfg.Self.Name, Log: h.cfg.Log, Links: h.cfg.Peers, Uptime: h.uptime, Record: h.node, NodesUp: h.currentlyUp,
 		Go:            func(f func(context.Context)) { h.tasks.Go(func() { f(h.ctx) }) },
-		Prioritise:    func(queues []uint64) { h.prioritise(queues) },
+		Prioritise:    h.prioritise,
 		HasLossyLinks: func(node string) bool { return h.cfg.HasLossyLinks != nil && h.cfg.HasLossyLinks(node) },
 		DiskWork: func() (w mastership.DiskStats) {
 			w.Commits, w.Bytes, w.Time = h.cfg.Store.Commits()

@@ -38,10 +38,13 @@ type lane struct {
 
 // lanes keep the commands that publishers wait for apart from those of idle queues. urgent has the commands that publishers wait for
 // because a node has failed, and busy the other commands of queues that clients are using.
-type lanes struct{ urgent, busy, idle lane }
+//
+// standIns and joins have the two requests of masters that hold confirms back for a second copy (second.go). With a lane for each, a
+// master's second request does not queue behind the first requests of masters that began to wait later.
+type lanes struct{ urgent, standIns, joins, busy, idle lane }
 
 func (l *lanes) init(ctx context.Context, meta Metadata, group *tasks.Group) {
-	for _, one := range []*lane{&l.urgent, &l.busy, &l.idle} {
+	for _, one := range []*lane{&l.urgent, &l.standIns, &l.joins, &l.busy, &l.idle} {
 		one.ctx, one.meta, one.tasks = ctx, meta, group
 	}
 }
@@ -50,9 +53,19 @@ func (l *lanes) init(ctx context.Context, meta Metadata, group *tasks.Group) {
 // host has ended.
 func (c *queueCopy) submit(cmd state.Command, done func(error)) {
 	l := &c.host.lanes.idle
+	_, standIn := cmd.(*state.AddStandIn)
+	_, join := cmd.(*state.MirrorReady)
+	awaited := false
+	if standIn || join {
+		done, awaited = c.trackAdmission(done)
+	}
 	switch {
 	case state.IsUrgent(cmd):
 		l = &c.host.lanes.urgent
+	case standIn:
+		l = &c.host.lanes.standIns
+	case awaited:
+		l = &c.host.lanes.joins
 	case c.actor.IsBusy():
 		l = &c.host.lanes.busy
 	}

@@ -29,11 +29,18 @@ func (c *queueCopy) seekSecondCopy() {
 	}
 	remedy, until := c.second.Decide(c.q, mastership.SecondCopyInputs{
 		Now:        c.host.uptime(),
+		Admissions: &c.host.admissions,
 		KeptOut:    func(n protocol.NodeID) bool { return c.stall.ring.IsKeptOut(time.Now(), n) },
 		NodeIsFree: c.nodeIsFree,
 	})
+	if node, ok := c.second.AwaitedOffer(); ok {
+		c.host.admissions.await(awaitedOffer{c.id, node, c.second.Request(c.q)})
+	} else {
+		c.host.admissions.stopAwaiting(c.id)
+	}
 	switch remedy {
-	case mastership.ConfirmAlone:
+	case mastership.ConfirmAlone, mastership.GiveUpOnStandIn, mastership.GiveUpOnMirror:
+		c.reportGivingUp(remedy)
 		c.replica.ConfirmAlone(true)
 		c.second.confirmedAlone = true
 		return
@@ -43,6 +50,50 @@ func (c *queueCopy) seekSecondCopy() {
 	if !c.pending(taskSecondCopy) { // a wait that has grown meanwhile is planned again at that time
 		c.after(taskSecondCopy, until-c.host.uptime(), onlyWake)
 	}
+}
+
+// reportGivingUp logs and counts that the master confirms on one disk because its wait has timed out. ConfirmAlone is not reported, since
+// the master then had nothing to wait for.
+func (c *queueCopy) reportGivingUp(remedy mastership.Remedy) {
+	if remedy == mastership.ConfirmAlone {
+		return
+	}
+	cause := "the joining mirror has not entered the view"
+	if remedy == mastership.GiveUpOnStandIn {
+		cause = "the metadata have not answered the request for a stand-in"
+	}
+	if total := c.host.cfg.SecondDiskTimeouts; total != nil {
+		total.Add(1)
+	}
+	timeout := time.Duration(c.q.Effective.HA().MirrorTimeout) * time.Millisecond
+	c.log.Warn("gave up waiting for a second disk; messages are confirmed on one disk", "cause", cause, "timeout", timeout)
+}
+
+// noteOffer is called when the master has accepted a member's offer to enter the view.
+func (c *queueCopy) noteOffer(member protocol.NodeID) {
+	if c.second != nil {
+		c.second.Offered(member)
+		c.host.admissions.stopAwaiting(c.id) // seekSecondCopy notes a wait for another member again
+	}
+}
+
+// trackAdmission returns a callback for the proposal of an AddStandIn or a MirrorReady, which records the admission and then calls done.
+// awaited reports that the proposal serves a wait for a second copy. Otherwise the proposal is a request of its own.
+func (c *queueCopy) trackAdmission(done func(error)) (tracked func(error), awaited bool) {
+	h := c.host
+	var request mastership.Request
+	if c.second != nil {
+		request = c.second.Request(c.q)
+	}
+	if awaited = request != 0; !awaited {
+		request = h.admissions.NewRequest()
+	}
+	return func(err error) {
+		if err == nil {
+			h.admissions.admitted(request, h.uptime)
+		}
+		done(err)
+	}, awaited
 }
 
 // askForStandIn proposes AddStandIn. After a refusal, the master decides anew a moment later, when it has the queue's current metadata.
@@ -69,6 +120,9 @@ func (c *queueCopy) askForStandIn() {
 // looks for a mirror again.
 func (c *queueCopy) reconsiderSecondCopy() {
 	c.cancel(taskSecondCopy)
+	if c.second != nil {
+		c.host.admissions.stopAwaiting(c.id) // seekSecondCopy notes a wait that goes on again
+	}
 	if c.replica != nil {
 		c.replica.ConfirmAlone(false)
 	}

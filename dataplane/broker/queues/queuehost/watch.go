@@ -191,14 +191,11 @@ func (h *Host) AwaitedNodes() (nodes []string) {
 // uptime returns the time since the host was made, plus a second so that it is never 0. The watches of rings use it as their clock.
 func (h *Host) uptime() time.Duration { return time.Since(h.createdAt) + time.Second }
 
-// prioritise gives priority to the copies of queues that clients use at another node. It returns the copies that did not have priority
-// yet.
-func (h *Host) prioritise(queues []uint64) (hurried []*queueCopy) {
+// prioritise gives priority to the copies of queues that clients use at another node.
+func (h *Host) prioritise(queues []uint64) {
 	for _, id := range queues {
 		if c := h.copy(backingqueue.ID(id)); c != nil && !c.actor.IsBusy() {
 			c.actor.MarkBusy()
-			hurried = append(hurried, c)
 		}
 	}
-	return hurried
 }

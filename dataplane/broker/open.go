@@ -248,7 +248,9 @@ func (n *Node) openParts() {
 	n.Salvage = quarantine.New(quarantine.Config{
 		Self: n.cfg.Node, Log: n.log, Store: n.storage, Queue: here.queue, Present: here.salvage, Propose: n.Proposer.Propose,
 		Blocked: func() bool { return n.Alarms.All() != 0 }, Room: n.Triage.Room,
+		BlockedBesidesLocalDisk: n.Alarms.BesidesLocalDisk, CanSpareMemory: n.Alarms.CanSpareMemory, Peers: n.links,
 	})
+	n.Salvage.Register(n.links.HandleCall)
 	n.links.CountAsProbes(queuehost.FrameProbe, queuehost.FrameEcho)
 	queuehost.Server{Links: n.links, Leases: n.detector, Log: n.log, Host: here.queues}.Register()
 	n.Quotas = quota.New(quota.Config{

@@ -2,10 +2,14 @@ package store
 
 import (
 	"errors"
+	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/base/must"
 )
@@ -351,4 +355,30 @@ func TestMessageThatCannotBeCoveredIsRefused(t *testing.T) {
 		}
 		wantEqual(r, "claims and the largest refused message", [2]int64{r.s.spaceReservation.claims.Load(), r.d.wanted.Load()}, [2]int64{0, 8 * mib})
 	})
+}
+
+// Just above the alarm's limit, a relocation may overdraw the disk by a bounded amount, which raises no alarm.
+func TestRelocationAtTheAlarmsLimit(t *testing.T) {
+	disk := memfs.New()
+	disk.Limit(200 << 20)
+	s, err := Open(Options{Dir: "/data", FS: disk, Budget: 1 << 20, Log: slog.New(slog.DiscardHandler), OnFatal: func(err error) { t.Error(err) }})
+	must.Succeed(t, err)
+	defer func() { must.Succeed(t, s.Close()) }()
+	must.Succeed(t, s.measure())
+	const step = 1 << 20
+	s.SetDiskFreeLimit(uint64(s.freeAfter(0)))
+	if s.CanSpare(1) {
+		t.Error("other background work may write")
+	}
+	written := int64(0)
+	for ; s.CanRelocate(step) && written < 100*step; written += step {
+		must.Succeed(t, vfs.WriteFile(disk, fmt.Sprint("/relocated", written), make([]byte, step)))
+		must.Succeed(t, s.measure())
+		if _, toEnd := s.updateAlarm(); toEnd > 0 {
+			t.Fatalf("the alarm is on after %d bytes", written+step)
+		}
+	}
+	if written < s.o.JournalFileSize || written > s.maxOverdraft() {
+		t.Errorf("%d bytes were relocated, and a file has %d", written, s.o.JournalFileSize)
+	}
 }

@@ -44,10 +44,41 @@ const spareFloors = 4
 
 // CanSpare reports whether the disk can take n more bytes and still stay clear of its alarm. Work that can wait asks before it
 // writes. Nothing is reserved. Before the answer is no, the disk is measured again, so the call may wait for the disk.
-func (s *Store) CanSpare(n int64) bool {
+func (s *Store) CanSpare(n int64) bool { return s.staysAboveAlarm(n, spareFloors) }
+
+// CanRelocate is CanSpare for n bytes that move from a quarantined set to a queue on this disk, so that their old place is freed soon
+// afterwards. Such work is what relieves a tight disk, so it must not wait for room. It goes on during the alarm, and may use the room that
+// CanSpare leaves for publishers. Just above the alarm's limit it gets an overdraft: that many bytes count as free until the set is removed
+// or the disk has room again, so that the work raises no alarm.
+func (s *Store) CanRelocate(n int64) bool {
 	d := &s.space
-	// left is how much messages may still take above the floor, and PreallocatedBytes is what the journal has allocated and not written.
-	fits := func() bool { return d.left.Load()+d.floor-s.j.PreallocatedBytes()-n >= d.alarm()+spareFloors*d.floor }
+	if d.missing.Load() > 0 && d.free.Load() < d.alarm() || s.staysAboveAlarm(n, 1) {
+		return true
+	}
+	lacking := d.alarm() + d.floor - s.freeAfter(n)
+	if n > d.floor || lacking > s.maxOverdraft() {
+		return false
+	}
+	d.overdraft.Store(max(d.overdraft.Load(), lacking))
+	return s.measure() == nil
+}
+
+// maxOverdraft is enough to relocate one file of a set, as far as the alarm then still begins before messages are refused at the floor.
+func (s *Store) maxOverdraft() int64 {
+	d := &s.space
+	return min(s.o.JournalFileSize+2*d.floor, d.alarm()-d.floor-d.floor/4)
+}
+
+// freeAfter returns the free space that is left if n more bytes are written. space.left is how much messages may still take above the
+// floor, and PreallocatedBytes is what the journal has allocated and not written.
+func (s *Store) freeAfter(n int64) int64 {
+	return s.space.left.Load() + s.space.floor - s.j.PreallocatedBytes() - n
+}
+
+// staysAboveAlarm reports whether the free space stays so many floors above the alarm's limit if n more bytes are written.
+func (s *Store) staysAboveAlarm(n, floors int64) bool {
+	d := &s.space
+	fits := func() bool { return s.freeAfter(n) >= d.alarm()+floors*d.floor }
 	if fits() || (s.measure() == nil && fits()) {
 		return true
 	}

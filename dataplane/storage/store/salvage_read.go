@@ -29,23 +29,38 @@ type QuarantineReader struct {
 	Damage []string
 
 	s      *Store
-	places []asidePlace  // where the messages are in the segments, in order
-	freed  int           // how many of places FreePublished has deleted
-	file   vfs.File      // the segment that was read last, or nil
-	frames record.Frames // of file
-	opened uint32        // the number of that segment
+	places []asidePlace // where the messages are in the segments, in order
+	freed  int          // how many of places FreePublished has deleted
+	// firstFile is the segment before which FreePublished has deleted all.
+	firstFile uint32
+	// freeAfter is the position up to which the set must be published before FreePublished can delete a further segment.
+	freeAfter uint64
+	file      vfs.File      // the segment that was read last, or nil
+	frames    record.Frames // of file
+	opened    uint32        // the number of that segment
 }
 
 // OpenQuarantineSet opens a set by its name. It returns backingqueue.ErrNotFound if there is no such set, and backingqueue.ErrOpen if the set is
 // already open or not complete yet.
 func (s *Store) OpenQuarantineSet(name string) (*QuarantineReader, error) {
+	return s.openSet(name, nil)
+}
+
+// ReopenQuarantineSet is OpenQuarantineSet for the set of a reader that has been closed. It does not read the set's segments again, unless
+// somebody else has deleted some of them meanwhile, or the reader is from before a failure of the disk.
+func (s *Store) ReopenQuarantineSet(earlier *QuarantineReader) (*QuarantineReader, error) {
+	return s.openSet(earlier.Set.Name, earlier)
+}
+
+// openSet claims and opens a set. earlier is a closed reader of that set, or nil.
+func (s *Store) openSet(name string, earlier *QuarantineReader) (*QuarantineReader, error) {
 	if _, growing := s.growingSets.Load(name); growing {
 		return nil, fmt.Errorf("open set-aside messages %s: they are still being moved into quarantine, so try again later: %w", name, backingqueue.ErrOpen)
 	}
 	if !s.claimSet(name) {
 		return nil, fmt.Errorf("open set-aside messages %s: %w", name, backingqueue.ErrOpen)
 	}
-	a, err := s.openAside(name)
+	a, err := s.openAside(name, earlier)
 	if err != nil {
 		s.releaseSet(name)
 		return nil, fmt.Errorf("open set-aside messages %s: %w", name, err)
@@ -76,7 +91,7 @@ func (s *Store) releaseSet(name string) {
 
 // openAside reads the description of a set, finds its messages, and lists what is damaged or missing. The caller has claimed the set with
 // claimSet.
-func (s *Store) openAside(name string) (*QuarantineReader, error) {
+func (s *Store) openAside(name string, earlier *QuarantineReader) (*QuarantineReader, error) {
 	set, ok, err := s.asideSet(name)
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && !ok) {
 		return nil, backingqueue.ErrNotFound
@@ -87,6 +102,13 @@ func (s *Store) openAside(name string) (*QuarantineReader, error) {
 		s.log.Warn("ignoring a damaged file that describes set-aside messages; some of them may be published twice", "error", set.ignored)
 	}
 	a := &QuarantineReader{Set: set, s: s}
+	if earlier != nil && earlier.s == s && set.Messages == earlier.Set.Messages-earlier.freed {
+		a.places, a.Damage = earlier.places, earlier.Damage
+		if earlier.freed > 0 {
+			a.places = slices.DeleteFunc(slices.Clone(a.places), func(p asidePlace) bool { return p.file < earlier.firstFile })
+		}
+		return a, nil
+	}
 	if a.places, a.Damage, err = s.scanAside(set.Path); errors.Is(err, fs.ErrNotExist) {
 		return nil, backingqueue.ErrNotFound
 	}
@@ -183,25 +205,32 @@ func (a *QuarantineReader) Mark(last uint64, n int) error {
 	return nil
 }
 
-// FreePublished deletes the set's first segments if all their messages are published, and if the disk is near its alarm. The messages
-// then do not need room both in the set and in their new queue. Later segments stay, since they may record removals from earlier ones.
+// FreePublished deletes the set's first segments if all their messages are published, and if the disk is near its alarm or the set is
+// owed to its queue. The messages then do not need room both in the set and in their new queue. Later segments stay, since they may record
+// removals from earlier ones.
 //
 // On disk, the set becomes a smaller one, while Set goes on counting the deleted messages. The NOTE changes before the segments go, and
 // the PROGRESS afterwards, so that a crash makes no message seem missing or unpublished.
 func (a *QuarantineReader) FreePublished() error {
 	rest := a.unpublished()
-	if !a.s.space.nearAlarm.Load() || len(a.Damage) > 0 || len(rest) == 0 {
+	wanted := a.s.space.nearAlarm.Load() || a.Set.GiveBack != nil
+	if !wanted || len(a.Damage) > 0 || len(rest) == 0 || a.Set.last < a.freeAfter {
 		return nil
 	}
 	firstNeeded := slices.MinFunc(rest, func(p, q asidePlace) int { return cmp.Compare(p.file, q.file) }).file
 	var left asideCount
+	var freeAfter uint64
 	for _, p := range a.places {
+		if p.file == firstNeeded {
+			freeAfter = p.seq
+		}
 		if p.file >= firstNeeded {
 			left.messages, left.bytes = left.messages+1, left.bytes+p.body
 		}
 	}
 	freed := len(a.places) - left.messages
 	if freed == a.freed {
+		a.freeAfter = freeAfter
 		return nil
 	}
 	err := a.closeFile()
@@ -214,7 +243,7 @@ func (a *QuarantineReader) FreePublished() error {
 	if err != nil {
 		return fmt.Errorf("delete the published part of %s: %w", a.Set.Path, err)
 	}
-	a.freed = freed
+	a.freed, a.firstFile, a.freeAfter = freed, firstNeeded, freeAfter
 	return a.Mark(a.Set.last, 0)
 }
 
@@ -242,6 +271,7 @@ func (a *QuarantineReader) Remove() error {
 	if err != nil {
 		return fmt.Errorf("remove set-aside messages %s: %w", a.Set.Name, err)
 	}
+	a.s.space.overdraft.Store(0)
 	return nil
 }
 

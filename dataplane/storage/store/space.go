@@ -33,6 +33,7 @@ type space struct {
 	missing     atomic.Int64 // how much more must be free to end the disk alarm; 0 if there is no alarm
 	restated    atomic.Int64 // Bytes that retiring all journal files would log again, as last computed for the janitor.
 	asideCopies atomic.Int64 // Total size of the queues that are being copied into quarantine in one go.
+	overdraft   atomic.Int64 // Bytes that count as free while a set is given back on a tight disk; see CanRelocate.
 	quota       quota
 
 	mu               vfs.DiskLock // one measurement at a time
@@ -96,7 +97,10 @@ func (s *Store) measure() error {
 	free -= s.keepReserves(free - unspent)
 	d.left.Store(free - d.floor - pending - max(moving, unspent))
 	free += moved - d.lent // A move frees what it takes, so it must neither raise nor end an alarm.
-	d.free.Store(max(0, free-max(0, pending)))
+	if free >= d.alarm()+spareFloors*d.floor {
+		d.overdraft.Store(0)
+	}
+	d.free.Store(max(0, free+min(d.overdraft.Load(), s.maxOverdraft())-max(0, pending)))
 	d.quota.hidden.Store(hidden)
 	d.told.Store(d.free.Load() < d.alarm())
 	s.updateBytesToEndAlarm()

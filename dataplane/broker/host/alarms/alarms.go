@@ -288,6 +288,18 @@ func (a *Alarms) Local() Set {
 	return a.byNode[a.cfg.Self]
 }
 
+// BesidesLocalDisk reports whether any alarm other than this node's disk alarm is in effect.
+func (a *Alarms) BesidesLocalDisk() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for node, set := range a.byNode {
+		if set != 0 && (node != a.cfg.Self || set != Disk) {
+			return true
+		}
+	}
+	return false
+}
+
 // Alarm is a resource that a node is short of. Resource is MemoryName or DiskName.
 type Alarm struct{ Node, Resource string }
 

@@ -168,6 +168,17 @@ func (a *Alarms) CheckHeadroom(bytes int64) error {
 	return nil
 }
 
+// CanSpareMemory reports whether the node can use so many more bytes without raising its memory alarm. Work that can wait asks before it
+// begins. Nothing is reserved.
+func (a *Alarms) CanSpareMemory(bytes int64) bool {
+	limit := a.MemoryLimit()
+	if uint64(bytes) > limit {
+		return false
+	}
+	used, err := a.memoryWithoutGarbage(limit - uint64(bytes))
+	return err != nil || used+uint64(bytes) <= limit // without a measurement there is no alarm either
+}
+
 // MeasureMemory raises the memory alarm now if it is due.
 func (a *Alarms) MeasureMemory() {
 	if used, err := a.memoryWithoutGarbage(a.MemoryLimit()); err == nil && used > a.MemoryLimit() && a.Local()&Memory == 0 {

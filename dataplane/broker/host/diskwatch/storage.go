@@ -277,3 +277,14 @@ func WithDiskTimeout(running context.Context, limit time.Duration, stalled func(
 	}()
 	return ctx, cancel
 }
+
+// ReopenQuarantineSet is store.Store.ReopenQuarantineSet.
+func (s *Storage) ReopenQuarantineSet(earlier *store.QuarantineReader) (*store.QuarantineReader, error) {
+	return s.Store().ReopenQuarantineSet(earlier)
+}
+
+// CanSpare is store.Store.CanSpare.
+func (s *Storage) CanSpare(bytes int64) bool { return s.Store().CanSpare(bytes) }
+
+// CanRelocate is store.Store.CanRelocate.
+func (s *Storage) CanRelocate(bytes int64) bool { return s.Store().CanRelocate(bytes) }

@@ -3,6 +3,9 @@ package quarantine
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"warren/dataplane/broker/cluster/proposer"
@@ -28,6 +31,24 @@ const (
 // errWaits means that a set cannot be given back yet, for a temporary reason.
 var errWaits = errors.New("the set has to wait")
 
+// errAdvanced is errWaits after an attempt that has given some messages back. Consumers are probably making room, so the next attempt
+// follows soon.
+var errAdvanced = fmt.Errorf("%w for more room", errWaits)
+
+// resumption is what an attempt to give a set back leaves for the next attempt.
+type resumption struct {
+	reader   *store.QuarantineReader // the closed reader of an attempt that has paused for room, or nil
+	next     messageSize             // of the message at which that attempt has paused
+	reported bool                    // a pause for disk space or memory has been logged
+}
+
+// lacksRoom reports whether an error means that the queue is full, or that one of its nodes is.
+func lacksRoom(err error) bool {
+	_, full := errors.AsType[*fullError](err)
+	_, short := errors.AsType[*shortageError](err)
+	return full || short
+}
+
 // Wake makes Run check the sets again. It does not wait.
 func (s *Salvager) Wake() {
 	select {
@@ -42,7 +63,11 @@ func (s *Salvager) Run(ctx context.Context) {
 	s.cfg.Store.ExpireQuarantineSets(s.expires)
 	for backoff := first; ctx.Err() == nil; {
 		pause := expiryInterval
-		if s.giveAllBack(ctx) {
+		again, advanced := s.giveAllBack(ctx)
+		if advanced {
+			backoff = first
+		}
+		if again {
 			pause = backoff.Next()
 		}
 		select {
@@ -84,12 +109,15 @@ func (s *Salvager) IsAutoGivenBack(set *store.QuarantineSet) bool {
 	return q.Type != state.Stream && !q.IsTable() && !finished
 }
 
-// giveAllBack makes one attempt for each owed set, and reports whether any set is left that needs another.
-func (s *Salvager) giveAllBack(ctx context.Context) (again bool) {
+// giveAllBack makes one attempt for each owed set. It reports whether any set is left that needs another, and whether such a set has advanced.
+func (s *Salvager) giveAllBack(ctx context.Context) (again, advanced bool) {
 	sets, err := s.Sets()
+	maps.DeleteFunc(s.begun, func(name string, _ *resumption) bool { // an operator may have salvaged the set, or deleted its queue
+		return !slices.ContainsFunc(sets, func(set store.QuarantineSet) bool { return set.Name == name && s.IsAutoGivenBack(&set) })
+	})
 	for i := range sets {
 		if failed := s.giveBack(ctx, &sets[i]); errors.Is(failed, errWaits) {
-			again = true
+			again, advanced = true, advanced || errors.Is(failed, errAdvanced)
 		} else {
 			err = errors.Join(err, failed)
 		}
@@ -97,7 +125,7 @@ func (s *Salvager) giveAllBack(ctx context.Context) (again bool) {
 	if err != nil && ctx.Err() == nil {
 		s.cfg.Log.Warn("could not give quarantined messages back to their queue; trying again", "error", err)
 	}
-	return again || err != nil
+	return again || err != nil, advanced
 }
 
 // giveBack counts an owed set's messages as in doubt, and publishes them to their queue. Streams and MQTT's tables cannot append old
@@ -122,23 +150,49 @@ func (s *Salvager) giveBack(ctx context.Context, set *store.QuarantineSet) error
 	if !s.IsAutoGivenBack(set) || s.damaged[set.Name] {
 		return nil
 	}
-	if err := s.checkQueueAccepts(ctx, q); err != nil {
-		return err
+	resume := s.begun[set.Name]
+	if resume == nil {
+		resume = &resumption{next: messageSize{body: 1}}
+		s.begun[set.Name] = resume
 	}
-	return s.publishAsGiver(ctx, set, state.GiveBack{Queue: q.ID, GiveBackNode: state.NodeIncarnation{Node: s.cfg.Self, Incarnation: up.Number}})
+	published := 0
+	err := s.checkQueueAccepts(ctx, q, resume)
+	if err == nil {
+		claim := state.GiveBack{Queue: q.ID, GiveBackNode: state.NodeIncarnation{Node: s.cfg.Self, Incarnation: up.Number}}
+		published, err = s.publishAsGiver(ctx, Request{Set: set.Name, owedTo: set.Queue, resume: resume}, set.Path, claim)
+	}
+	if short, is := errors.AsType[*shortageError](err); is && !resume.reported {
+		resume.reported = true
+		s.cfg.Log.Warn("quarantined messages wait for room on a node; they return as consumers make room", "queue", q.Name, "vhost", q.Vhost,
+			"set", set.Path, "peer", short.node, "short_of", string(short.lacks))
+	}
+	switch {
+	case err == nil:
+		delete(s.begun, set.Name)
+	case lacksRoom(err) && published > 0:
+		return errAdvanced
+	case lacksRoom(err), errors.Is(err, backingqueue.ErrOpen):
+		return errWaits
+	}
+	return err
 }
 
-// checkQueueAccepts returns errWaits if a queue accepts no messages now. The check saves reading the set in vain, and keeps one queue from holding
-// up the sets of the others.
-func (s *Salvager) checkQueueAccepts(ctx context.Context, q *state.Queue) error {
+// checkQueueAccepts returns errWaits or a *shortageError if a queue cannot take the next message of a set now. The check saves reading the
+// set and changing the metadata in vain, and keeps one queue from holding up the sets of the others.
+func (s *Salvager) checkQueueAccepts(ctx context.Context, q *state.Queue, resume *resumption) error {
 	if q.Status != state.QueueRunning || !q.HasMinCopies() {
 		return errWaits
+	}
+	if resume.reader != nil {
+		if err := s.cfg.checkSpace(ctx, q, resume.next.stored, len(resume.reader.Damage) == 0); err != nil {
+			return err
+		}
 	}
 	if s.cfg.Room == nil || state.IsHoldingQueue(q.Name) {
 		return nil
 	}
 	room, err := s.cfg.Room(ctx, q)
-	if err == nil && !room.Take(1) {
+	if err == nil && !room.Take(resume.next.body) {
 		return errWaits
 	}
 	return err
@@ -146,26 +200,23 @@ func (s *Salvager) checkQueueAccepts(ctx context.Context, q *state.Queue) error 
 
 // publishAsGiver publishes an owed set while the queue's record names this node as the giver. Other nodes may have the same
 // messages, and wait meanwhile.
-func (s *Salvager) publishAsGiver(ctx context.Context, set *store.QuarantineSet, claim state.GiveBack) error {
+func (s *Salvager) publishAsGiver(ctx context.Context, r Request, path string, claim state.GiveBack) (published int, err error) {
 	if _, err := s.cfg.Propose(ctx, &claim); errors.Is(err, state.ErrInUse) {
-		return errWaits
+		return 0, errWaits
 	} else if err != nil {
-		return err
+		return 0, err
 	}
-	out, err := s.Publish(ctx, Request{Set: set.Name, owedTo: set.Queue})
-	if _, full := errors.AsType[*fullError](err); full || errors.Is(err, backingqueue.ErrOpen) {
-		err = errWaits
-	}
+	out, err := s.Publish(ctx, r)
 	if err == nil && out.Damage != "" {
-		s.damaged[set.Name] = true
-		s.cfg.Log.Error("some quarantined messages cannot be read, and were not given back; their set is kept", "set", set.Path, "detail", out.Damage)
+		s.damaged[r.Set] = true
+		s.cfg.Log.Error("some quarantined messages cannot be read, and were not given back; their set is kept", "set", path, "detail", out.Damage)
 	}
 	release := claim
 	release.Done = true
 	for backoff := (retry.Backoff{First: time.Second, Max: longestPause}); ; { // the other nodes wait until this has succeeded
 		_, releasing := s.cfg.Propose(ctx, &release)
 		if _, refused := errors.AsType[*state.Error](releasing); releasing == nil || refused || !retry.Sleep(ctx, backoff.Next()) {
-			return err
+			return out.Published, err
 		}
 	}
 }

@@ -36,7 +36,13 @@ type publisher struct {
 	pending []pending
 	bytes   int
 	rooms   map[uint64]*remainingRoom // by queue ID
+	// spared is how many more bytes of an owed set the queue's nodes can spare in this batch; see takeSpace.
+	spared int64
+	next   messageSize // of the last message for which room was sought
 }
+
+// messageSize is the room that a message needs: body under its queue's length limits, and stored on the queue's nodes.
+type messageSize struct{ body, stored int64 }
 
 // remainingRoom is the room of a queue as last measured, less what was published since.
 type remainingRoom struct {
@@ -88,9 +94,14 @@ func (p *publisher) run(ctx context.Context) error {
 }
 
 // awaitEndOfAlarms waits while a resource alarm blocks publishers, as a client would have to. The salvage itself may have filled this
-// node's disk, so it first frees the space of the published messages, unless the set is to be kept.
+// node's disk, so it first frees the space of the published messages, unless the set is to be kept. A give-back does not wait
+// for this node's disk alarm, since the set may be its cause.
 func (p *publisher) awaitEndOfAlarms(ctx context.Context) error {
-	if !p.cfg.Blocked() {
+	blocked := p.cfg.Blocked
+	if p.to.owedTo != 0 {
+		blocked = p.cfg.BlockedBesidesLocalDisk
+	}
+	if !blocked() {
 		return nil
 	}
 	err := p.awaitAndMarkConfirmed(ctx)
@@ -100,7 +111,7 @@ func (p *publisher) awaitEndOfAlarms(ctx context.Context) error {
 	if err == nil && !p.to.Keep && !counted {
 		err = p.aside.FreePublished()
 	}
-	for err == nil && p.cfg.Blocked() {
+	for err == nil && blocked() {
 		err = p.pause(ctx, alarmPause)
 	}
 	return err
@@ -124,8 +135,13 @@ func (p *publisher) publish(ctx context.Context, e *backingqueue.Entry) error {
 		return err
 	}
 	var targets []*queueproxy.Proxy
+	p.next = messageSize{int64(len(m.Body)), storedSize(&m)}
 	for _, q := range queues {
-		if err := p.takeRoom(ctx, q, int64(len(m.Body))); err != nil {
+		err := p.takeRoom(ctx, q, p.next.body)
+		if err == nil && p.to.owedTo != 0 {
+			err = p.takeSpace(ctx, q, p.next.stored)
+		}
+		if err != nil {
 			return err
 		}
 		targets = append(targets, p.up.Proxies.Proxy(backingqueue.ID(q.ID)))
@@ -245,17 +261,21 @@ func (p *publisher) pause(ctx context.Context, duration time.Duration) error {
 // confirmed.
 func (p *publisher) awaitAndMarkConfirmed(ctx context.Context) error {
 	batch := p.pending
-	p.pending, p.bytes = nil, 0
+	p.pending, p.bytes, p.spared = nil, 0, 0
 	waiting := p.whileUp(ctx, p.out.AwaitAnswers)
 	n := 0
 	for n < len(batch) && (batch[n].seq == 0 || p.out.Confirmed(batch[n].seq)) {
 		n++
 	}
 	if n > 0 {
-		if err := p.aside.Mark(batch[n-1].position, n); err != nil {
-			return errors.Join(waiting, err)
+		err := p.aside.Mark(batch[n-1].position, n)
+		if err == nil {
+			err = p.noteGivenBack(ctx, batch[:n])
 		}
-		if err := p.noteGivenBack(ctx, batch[:n]); err != nil {
+		if err == nil && p.to.owedTo != 0 {
+			err = p.aside.FreePublished() // the next batch may need that space
+		}
+		if err != nil {
 			return errors.Join(waiting, err)
 		}
 	}

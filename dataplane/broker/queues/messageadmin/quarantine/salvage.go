@@ -19,6 +19,7 @@ import (
 	"warren/dataplane/broker/queues/queueproxy"
 	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/door"
+	"warren/dataplane/link"
 	"warren/dataplane/mirror"
 	"warren/dataplane/queue/selection"
 	"warren/dataplane/storage/backingqueue"
@@ -47,6 +48,8 @@ type Request struct {
 	// owedTo is the queue to which the node gives the set back, or 0 if an operator salvages the set. Messages that are given back keep
 	// their exchange, routing key and expiry.
 	owedTo backingqueue.ID
+	// resume carries a give-back from one attempt to the next. It is nil if an operator salvages the set.
+	resume *resumption
 }
 
 // Result is the outcome of a Request.
@@ -71,7 +74,10 @@ type Incarnation struct {
 type Store interface {
 	QuarantineSets() ([]store.QuarantineSet, error)
 	OpenQuarantineSet(name string) (*store.QuarantineReader, error)
+	ReopenQuarantineSet(earlier *store.QuarantineReader) (*store.QuarantineReader, error)
 	ExpireQuarantineSets(expires func(*store.QuarantineSet) bool)
+	CanSpare(bytes int64) bool
+	CanRelocate(bytes int64) bool
 }
 
 // Config of a Salvager.
@@ -87,6 +93,12 @@ type Config struct {
 	Room func(context.Context, *state.Queue) (*selection.Room, error)
 	// Blocked says whether publishers are blocked at present.
 	Blocked func() bool
+	// BlockedBesidesLocalDisk is Blocked without this node's disk alarm.
+	BlockedBesidesLocalDisk func() bool
+	// CanSpareMemory says whether this node can use so many more bytes without raising its memory alarm.
+	CanSpareMemory func(bytes int64) bool
+	// Peers calls the other nodes.
+	Peers link.Caller
 	// Present returns the present incarnation, false while the node takes no part in its cluster.
 	Present func() (Incarnation, bool)
 }
@@ -97,11 +109,13 @@ type Salvager struct {
 	wake chan struct{}
 	// damaged holds the damaged owed sets whose readable messages Run has already given back. Only Run uses it.
 	damaged map[string]bool
+	// begun holds the give-backs that have begun and not ended, by the name of the set. Only Run uses it.
+	begun map[string]*resumption
 }
 
 // New makes a Salvager.
 func New(cfg Config) *Salvager {
-	return &Salvager{cfg: cfg, wake: make(chan struct{}, 1), damaged: map[string]bool{}}
+	return &Salvager{cfg: cfg, wake: make(chan struct{}, 1), damaged: map[string]bool{}, begun: map[string]*resumption{}}
 }
 
 // Sets are the sets of messages that copies on this node had to set aside, oldest first.
@@ -133,7 +147,7 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	if !ok {
 		return out, proposer.ErrNotUp
 	}
-	aside, err := s.cfg.Store.OpenQuarantineSet(r.Set)
+	aside, err := s.open(&r)
 	if err != nil {
 		return out, err
 	}
@@ -152,6 +166,10 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	defer p.close()
 	err = p.run(ctx)
 	out.Published = aside.Set.Published - out.Before
+	if r.resume != nil && lacksRoom(err) {
+		r.resume.reader, r.resume.next = aside, p.next
+		return out, err
+	}
 	log := s.cfg.Log.With("set", aside.Set.Path, "vhost", r.VHost, "target", out.Target, "messages", out.Published)
 	if full, is := errors.AsType[*fullError](err); is && full.room.Refuses {
 		return out, fmt.Errorf("%w: %d of %d messages are published. Set %s is kept; make room and run the command again",
@@ -177,6 +195,16 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	}
 	out.Kept = false
 	return out, aside.Remove()
+}
+
+// open opens the set of a request. A give-back that has paused for room does not read its set again.
+func (s *Salvager) open(r *Request) (*store.QuarantineReader, error) {
+	if r.resume == nil || r.resume.reader == nil {
+		return s.cfg.Store.OpenQuarantineSet(r.Set)
+	}
+	earlier := r.resume.reader
+	r.resume.reader = nil
+	return s.cfg.Store.ReopenQuarantineSet(earlier)
 }
 
 // queueOf finds the queue of a set. It also compares the name, because after a reset another queue may have the same ID.

@@ -61,6 +61,7 @@ func newRigOf(t *testing.T, fileSize int64) *rig {
 	r.queues, r.up.Routes, r.up.Proxies = n.Queues, n.Routes, n.Proxies
 	r.Salvager = New(Config{
 		Self: brokertest.Self, Log: log, Store: r.store, Queue: r.queues.Queue, Blocked: r.isBlocked, Propose: r.meta.Propose,
+		BlockedBesidesLocalDisk: r.isBlocked, CanSpareMemory: func(int64) bool { return true },
 		Present: func() (Incarnation, bool) { return r.up, !r.away },
 	})
 	return r

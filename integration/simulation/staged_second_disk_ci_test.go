@@ -60,7 +60,8 @@ func stageBusyAdmissions(t *testing.T, remedy func(c *Cluster, leader, mirror *N
 		for i := 1; i <= queues; i++ {
 			name := fmt.Sprint("job/", i)
 			flushes.watch(name)
-			must(t, ch.Publish("", fmt.Sprint("q", queues-i), false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: []byte(name + ";")}))
+			job := rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: []byte(name + ";")}
+			must(t, ch.Publish("", fmt.Sprint("q", queues-i), false, false, job))
 		}
 		alone := 0
 		for range queues {

@@ -8,7 +8,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// A kept queue is the closed copy of a queue that a user has deleted. The node keeps its messages, so that an operator can undelete the
+// A kept queue is the closed copy of a queue that has been deleted. The node keeps its messages, so that an operator can undelete the
 // queue. A kept queue must never cause or prolong a disk alarm, so the store deletes kept queues by itself, well before the space is
 // needed. The margin gives the janitor time, since freeing shared files takes copying.
 
@@ -27,12 +27,14 @@ type KeptQueue struct {
 	ID backingqueue.ID
 	// Rank orders the kept queues. The lowest is deleted first.
 	Rank uint64
+	// ByBroker is set if the broker deleted the queue by itself, and no user asked for that. Such queues are deleted before all others.
+	ByBroker bool
 	// Stored is the size of the queue's messages on disk, and Index is the size of its index in memory, both in bytes.
 	Stored, Index int64
 }
 
 // Keep marks a closed queue as kept, until it is opened or Unkeep is called. It returns false if the store has no such queue.
-func (s *Store) Keep(id backingqueue.ID, rank uint64) bool {
+func (s *Store) Keep(id backingqueue.ID, rank uint64, byBroker bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	q := s.queues[id]
@@ -45,7 +47,7 @@ func (s *Store) Keep(id backingqueue.ID, rank uint64) bool {
 		if s.keptQueues.byID == nil {
 			s.keptQueues.byID = map[backingqueue.ID]KeptQueue{}
 		}
-		s.keptQueues.byID[id] = KeptQueue{ID: id, Rank: rank, Stored: q.stored, Index: int64(q.idx.bytes)}
+		s.keptQueues.byID[id] = KeptQueue{ID: id, Rank: rank, ByBroker: byBroker, Stored: q.stored, Index: int64(q.idx.bytes)}
 		s.signal(s.wakeJanitor)
 	}
 	return true
@@ -103,8 +105,8 @@ func (s *Store) roomForKept() int64 {
 }
 
 // giveUpKept deletes kept queues until the rest take at most room bytes of the disk, and their indexes at most half as much memory as the
-// message bodies may. A queue that is too large by itself goes first, because otherwise all queues of a lower rank would be deleted before
-// it, in vain.
+// message bodies may. The queues that the broker deleted go before those that users deleted. Within each kind, a queue that is too large by
+// itself goes first, because otherwise all queues of a lower rank would be deleted before it, in vain.
 func (s *Store) giveUpKept(room int64) {
 	memory := max(s.budget.Load()/2, leastKeptIndexes)
 	s.mu.Lock()
@@ -123,6 +125,12 @@ func (s *Store) giveUpKept(room int64) {
 		return k.Rank
 	}
 	for _, k := range slices.SortedFunc(maps.Values(s.keptQueues.byID), func(a, b KeptQueue) int {
+		switch {
+		case a.ByBroker && !b.ByBroker:
+			return -1
+		case b.ByBroker && !a.ByBroker:
+			return 1
+		}
 		return cmp.Or(cmp.Compare(order(a), order(b)), cmp.Compare(a.ID, b.ID))
 	}) {
 		if stored <= room && index <= memory {

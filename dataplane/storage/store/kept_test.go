@@ -17,7 +17,7 @@ func (r *rig) keep(id backingqueue.ID, mebibytes uint64) {
 	q, _ := r.open(id)
 	r.fillInSteps(q, mebibytes*64, 16<<10)
 	must.Succeed(r.t, q.Close())
-	if !r.s.Keep(id, uint64(id)) {
+	if !r.s.Keep(id, uint64(id), false) {
 		r.t.Fatalf("queue %d cannot be kept", id)
 	}
 }
@@ -103,7 +103,7 @@ func TestOnlyAClosedQueueIsDiscarded(t *testing.T) {
 	must.Succeed(r.t, r.s.Discard(1))
 	must.Succeed(r.t, r.s.Discard(2))
 	r.restart()
-	if ids := r.s.IDs(); !slices.Equal(ids, []backingqueue.ID{2}) || r.s.Keep(1, 1) {
+	if ids := r.s.IDs(); !slices.Equal(ids, []backingqueue.ID{2}) || r.s.Keep(1, 1, false) {
 		t.Errorf("the store has the queues %v", ids)
 	}
 }

@@ -166,6 +166,7 @@ func TestKeptQueuesAreGivenUpByRankUnlessOneIsTooLargeByItself(t *testing.T) {
 			{"the last exceeds the room", []KeptQueue{{Stored: 1}, {Stored: room + 1}}, []backingqueue.ID{11}},
 			{"the last fills the memory", []KeptQueue{{Index: 1}, {Index: memory}}, []backingqueue.ID{10}},
 			{"the last exceeds the memory", []KeptQueue{{Index: 1}, {Index: memory + 1}}, []backingqueue.ID{11}},
+			{"the broker deleted the last", []KeptQueue{{Index: 1}, {Index: memory, ByBroker: true}}, []backingqueue.ID{11}},
 		} {
 			r.s.keptQueues.byID = map[backingqueue.ID]KeptQueue{}
 			for i, k := range c.kept {
@@ -186,7 +187,7 @@ func TestOnlyAClosedQueueWithMessagesIsListedAsKept(t *testing.T) {
 	withIdleStore(t, smallTotal, func(r *idleStore) {
 		empty, _ := r.open(2)
 		must.Succeed(r.t, empty.Close())
-		wantEqual(r, "both may be kept", r.s.Keep(1, 1) && r.s.Keep(2, 2), true)
+		wantEqual(r, "both may be kept", r.s.Keep(1, 1, false) && r.s.Keep(2, 2, false), true)
 		wantEqual(r, "listed queues", len(r.s.keptQueues.byID), 0)
 		must.Succeed(r.t, errors.Join(r.s.Discard(1), r.s.Discard(2), r.s.Discard(3)))
 		wantEqual(r, "queues", r.s.IDs(), []backingqueue.ID{1})

@@ -66,7 +66,7 @@ func (h *Host) settleClosed(id backingqueue.ID) {
 		if err := h.cfg.Store.Discard(id); err != nil {
 			h.cfg.Log.Error("could not delete the kept copy of a deleted queue", "queue", id, "error", err)
 		}
-	case !h.cfg.Store.Keep(id, tombstone):
+	case !h.cfg.Store.Keep(id, tombstone, false):
 		h.unreported = append(h.unreported, state.KeptCopy{Tombstone: tombstone, Queue: uint64(id)})
 	}
 }

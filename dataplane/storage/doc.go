@@ -5,6 +5,7 @@
 //
 //   - store: the store itself: recovery at a start, compaction, checks for damage, and the quarantine.
 //   - memstore: a model of the store in memory, for tests.
+//   - removed: the messages that have left their queues, and are kept for a replay.
 //   - journal: the write-ahead log that all queues of a node share.
 //   - pack: the immutable files for messages that outlive the journal.
 //   - segment: the append-only files of a single queue, which the quarantine and older releases write.

@@ -47,13 +47,23 @@ type watch struct {
 
 // Remove implements backingqueue.Queue.
 func (t *Tap) Remove(rs []backingqueue.Range) (backingqueue.LSN, error) {
+	t.keepForWatches(rs)
+	return t.Queue.Remove(rs)
+}
+
+// RemoveAndKeep implements backingqueue.Queue.
+func (t *Tap) RemoveAndKeep(rs []backingqueue.Range, r backingqueue.Removal) (backingqueue.LSN, error) {
+	t.keepForWatches(rs)
+	return t.Queue.RemoveAndKeep(rs, r)
+}
+
+func (t *Tap) keepForWatches(rs []backingqueue.Range) {
 	if len(t.watches) > 0 {
 		t.watches = slices.DeleteFunc(t.watches, func(w *watch) bool { return !t.keep(w, rs) })
 		if len(t.watches) == 0 {
 			t.removals.Release()
 		}
 	}
-	return t.Queue.Remove(rs)
 }
 
 // PublishedBy forwards the call to the store's index; see queue.OriginIndex.

@@ -78,6 +78,10 @@ type Queue interface {
 	Insert(e Entry) (LSN, error)
 	// Remove drops the messages in the ranges, and ignores positions that are not held.
 	Remove(rs []Range) (LSN, error)
+	// RemoveAndKeep is Remove, but lets the store keep the persistent messages for a replay. They no longer belong to the queue.
+	RemoveAndKeep(rs []Range, r Removal) (LSN, error)
+	// NoteKeeping says for which removals the owner calls RemoveAndKeep from now on, until it closes the queue.
+	NoteKeeping(k Keeping)
 	// Truncate drops everything at or above seq and makes NextSeq = seq.
 	Truncate(seq uint64) (LSN, error)
 	// SkipTo raises NextSeq to seq. A lower value is ignored.

@@ -50,6 +50,9 @@ func (j *Journal) commitLoop() {
 			j.finishAtClose()
 			return
 		}
+		if j.o.BeforeCommit != nil {
+			j.o.BeforeCommit()
+		}
 		err := j.retryWhileDiskFull(func() error { return j.write(chunks) })
 		if err == nil {
 			j.publishDurableBatch(gen, chunks, streams, digestUpdate)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -30,6 +31,14 @@ func (j *Journal) file(id uint32) *File {
 	j.files.RLock()
 	defer j.files.RUnlock()
 	return j.files.m[id]
+}
+
+// KeyOf returns the key of a file, or the zero key if the journal has no such file.
+func (j *Journal) KeyOf(id uint32) record.Key {
+	if f := j.file(id); f != nil {
+		return f.frames.Key()
+	}
+	return record.Key{}
 }
 
 // FileInfo describes a journal file.
@@ -217,14 +226,14 @@ const (
 	shrinkPause   = 10 * time.Millisecond
 )
 
-// Discard deletes a file of the given size from the journal's directory. A large file is first renamed durably and then truncated in steps,
-// unless hurry is set.
+// Discard deletes a file of the given size. A large file is first renamed durably and then truncated in steps, unless hurry is set.
 func (j *Journal) Discard(path string, size int64, hurry bool) error {
+	dir := filepath.Dir(path)
 	// The rename fails if the file is gone, or the disk is too full for a new name.
 	if size <= shrinkStep || hurry || j.o.FS.Rename(path, path+droppedSuffix) != nil {
-		return errors.Join(vfs.RemoveIfExists(j.o.FS, path), j.o.FS.SyncDir(j.o.Dir))
+		return errors.Join(vfs.RemoveIfExists(j.o.FS, path), j.o.FS.SyncDir(dir))
 	}
-	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
+	if err := j.o.FS.SyncDir(dir); err != nil {
 		return err
 	}
 	f, err := j.o.FS.Open(path + droppedSuffix)

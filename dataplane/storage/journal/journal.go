@@ -43,6 +43,8 @@ type Options struct {
 	// OnFatal is called once, from the committer, after a write or sync failed for another reason than a full disk. It must not
 	// block on the journal.
 	OnFatal func(error)
+	// BeforeCommit, if set, is called from the committer before it writes a batch, and may make other data durable first.
+	BeforeCommit func()
 	// OnCommit, if set, is called from the committer after each commit. rotated says that a new file was begun. It must not block.
 	OnCommit func(rotated bool)
 	// OnSynced is told how long each write of a batch took with its sync, if set. It must not block.

@@ -50,6 +50,14 @@ func (h *memHandle) Remove(rs []backingqueue.Range) (backingqueue.LSN, error) {
 	return h.change("remove from", change{kind: changeRemove, ranges: append([]backingqueue.Range(nil), rs...)})
 }
 
+// RemoveAndKeep implements backingqueue.Queue. The model keeps no removed messages.
+func (h *memHandle) RemoveAndKeep(rs []backingqueue.Range, _ backingqueue.Removal) (backingqueue.LSN, error) {
+	return h.Remove(rs)
+}
+
+// NoteKeeping implements backingqueue.Queue.
+func (h *memHandle) NoteKeeping(backingqueue.Keeping) {}
+
 func (h *memHandle) Truncate(seq uint64) (backingqueue.LSN, error) {
 	return h.change("truncate", change{kind: changeTruncate, at: seq})
 }

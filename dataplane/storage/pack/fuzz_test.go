@@ -122,3 +122,5 @@ func TestImpossibleIndexIsRebuilt(t *testing.T) {
 		t.Errorf("the pack lists %+v, %v; want %+v", found[p.ID], err, written)
 	}
 }
+
+func (loaded) Obsolete(record.Pack) bool { return false }

@@ -24,6 +24,8 @@ type Loader interface {
 	Damaged(pack uint32, what string)
 	// Foreign is called for a file that has a pack's name but is not that pack. It must move the file away.
 	Foreign(path string) error
+	// Obsolete is offered a pack that the manifest no longer lists. The pack is deleted unless Obsolete has moved the file away.
+	Obsolete(p record.Pack) (taken bool)
 }
 
 // Load fills a new Set from the disk. m is the journal's manifest, or zero if the journal has none. Older packs that the manifest no longer
@@ -34,10 +36,12 @@ func (s *Set) Load(m record.Manifest, to Loader) error {
 		s.add(Info{Pack: p})
 	}
 	err := s.eachUnlisted(s.o.Dir, suffix, func(id uint32) error {
-		if id < m.Next {
+		p, err := s.readIdentity(id)
+		if id < m.Next && err == nil && to.Obsolete(p) {
+			return nil
+		} else if id < m.Next {
 			return s.o.FS.Remove(s.Path(id))
 		}
-		p, err := s.readIdentity(id)
 		if errors.Is(err, backingqueue.ErrDamaged) {
 			s.SkipTo(id + 1)
 			to.Damaged(id, "has no readable header")

@@ -167,3 +167,5 @@ func (r *rig) wantLoaded(m record.Manifest, want ...string) {
 		r.t.Fatalf("the loader was told %q, want %q", tr.lines, want)
 	}
 }
+
+func (*transcript) Obsolete(record.Pack) bool { return false }

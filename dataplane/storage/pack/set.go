@@ -124,6 +124,18 @@ func (s *Set) Info(id uint32) (p Info, ok bool) {
 	return Info{}, false
 }
 
+// WithKey returns the ID of the pack with a key.
+func (s *Set) WithKey(key record.Key) (id uint32, ok bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for id, f := range s.files {
+		if f.Key == key {
+			return id, true
+		}
+	}
+	return 0, false
+}
+
 // Has says whether a pack is in the Set.
 func (s *Set) Has(id uint32) bool { return s.file(id) != nil }
 

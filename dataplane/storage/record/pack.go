@@ -1,6 +1,7 @@
 package record
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 
@@ -140,6 +141,22 @@ func (ls *Locations) All(yield func(Location) bool) {
 			return
 		}
 	}
+}
+
+// MarshalBinary implements encoding.BinaryMarshaler.
+func (ls *Locations) MarshalBinary() ([]byte, error) {
+	return append(binary.AppendUvarint(nil, uint64(ls.count)), ls.encoded...), nil
+}
+
+// UnmarshalBinary implements encoding.BinaryUnmarshaler. Nothing may be added to the list afterwards.
+func (ls *Locations) UnmarshalBinary(b []byte) error {
+	r := reader{b: b}
+	count := r.count(1)
+	if r.bad {
+		return fmt.Errorf("list of locations is truncated: %w", backingqueue.ErrDamaged)
+	}
+	*ls = Locations{count: count, encoded: bytes.Clone(r.b)}
+	return nil
 }
 
 // Cursor walks over Locations. Its Location is valid after Next has returned true.

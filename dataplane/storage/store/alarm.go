@@ -79,7 +79,7 @@ func (s *Store) freeAfter(n int64) int64 {
 func (s *Store) staysAboveAlarm(n, floors int64) bool {
 	d := &s.space
 	fits := func() bool { return s.freeAfter(n) >= d.alarm()+floors*d.floor }
-	if fits() || (s.measure() == nil && fits()) {
+	if fits() || (s.measureFor(n+floors*d.floor) == nil && fits()) {
 		return true
 	}
 	if !d.limitExceedsDisk() {

@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
+	"warren/dataplane/storage/removed"
 )
 
 // This file has the methods of a queue's handle that change the queue. Each change gets the next log sequence number (LSN). q.put logs its
@@ -177,10 +178,16 @@ func (q *queue) store(e *backingqueue.Entry, t record.Type) error {
 }
 
 // Remove implements backingqueue.Queue.
-func (h *handle) Remove(rs []backingqueue.Range) (backingqueue.LSN, error) {
+func (h *handle) Remove(rs []backingqueue.Range) (backingqueue.LSN, error) { return h.remove(rs, nil) }
+
+// remove drops the messages in the ranges. Unless notes is nil, it first records where the messages lie.
+func (h *handle) remove(rs []backingqueue.Range, notes *removed.Recorder) (backingqueue.LSN, error) {
 	return h.do("remove from", func(q *queue) error {
 		if err := q.st.j.Err(); err != nil {
 			return err
+		}
+		if notes != nil && q.durable {
+			q.noteRemoved(rs, notes)
 		}
 		first, last := q.idx.bounds()
 		how := removalKind(rs, first, last)

@@ -67,6 +67,10 @@ func (s *Store) dropDead() (worked bool, err error) {
 // deletePack deletes a pack that the manifest does not list any more.
 func (s *Store) deletePack(p pack.Info, hurry bool) error {
 	d := &s.space
+	if s.shelve(s.packs.Path(p.ID), p.Key, p.Size) {
+		d.moved.Store(max(0, d.moved.Load()-p.Size))
+		return s.packs.Drop(p.ID)
+	}
 	if d.nearAlarm.Load() {
 		d.mu.Lock() // a measurement between the next steps could raise the alarm
 		defer d.mu.Unlock()

@@ -16,7 +16,8 @@
 //     The disk is tight when it is near that alarm (space.nearAlarm).
 //
 // Other terms are defined at the top of their files: to retire (retire.go), to admit and to promise (space.go), the reserve (reserve.go),
-// the workspace (workspace.go), a loan (loan.go), the cover (cover.go), a set (aside.go) and a kept queue (kept.go).
+// the workspace (workspace.go), a loan (loan.go), the cover (cover.go), a set (aside.go), a kept queue (kept.go) and the shelf
+// (removed.go).
 //
 // # What happens to a message
 //
@@ -33,9 +34,9 @@
 //
 // # Who runs
 //
-// Besides the callers, four goroutines run: the journal's committer, the janitor, the pager and the scrubber. Each queue has a lock, under
-// which nobody waits for the disk. Store.mu guards the map of queues, and is taken before a queue's lock. Whoever moves records between
-// files holds Store.work.
+// Besides the callers, five goroutines run: the journal's committer, the janitor, the pager, the scrubber, and the one that tends the
+// shelf. Each queue has a lock, under which nobody waits for the disk. Store.mu guards the map of queues, and is taken before a queue's lock.
+// Whoever moves records between files holds Store.work.
 //
 // # On disk
 //
@@ -46,6 +47,7 @@
 //	digests/0000000001.index       where the messages in the pack of that number are; .index2: a copy
 //	queues/7/0000000001.segment    queue 7, what outlived the journal in a release without packs
 //	queues/7/0000000001.transient  transient messages under memory pressure; deleted at start
+//	removed/                       the shelf: dead journal files and packs whose messages can be replayed (package removed)
 //	aside/TIME-NAME                a file that was found here and belongs elsewhere, kept for seven days
 //	aside/TIME-queue-7/            what a copy of queue 7 had to give up: segments, a NOTE of what it is, STATE if it was the whole
 //	                               copy, PROGRESS if publishing it again has begun (salvage.go)

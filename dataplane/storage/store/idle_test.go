@@ -106,3 +106,5 @@ func (r *idleStore) listPack(size, live int64) {
 func packOf(live, garbage int64) pack.Info {
 	return pack.Info{Pack: record.Pack{ID: pack.IDBits + 1, Size: record.MaxHeader + live + garbage}, Live: live}
 }
+
+func (unread) Obsolete(record.Pack) bool { return false }

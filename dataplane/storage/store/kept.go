@@ -89,37 +89,63 @@ func (s *Store) TakeEvictedQueues() []KeptQueue {
 // limitExceedsDisk reports whether an operator blocks publishers with a limit of free space that no deletion can meet.
 func (d *space) limitExceedsDisk() bool { return d.low.Load() >= d.total.Load() }
 
-// roomForKept returns how many bytes the kept queues may take: as many as are still free above the disk alarm, and none once the disk is
-// near that alarm. A limit that no deletion can meet is ignored.
-func (s *Store) roomForKept() int64 {
+// roomAboveAlarm returns how many bytes are free above the disk alarm. A limit that no deletion can meet is ignored.
+func (s *Store) roomAboveAlarm() int64 {
 	d := &s.space
 	limit := d.effectiveAlarmLimit()
 	if d.limitExceedsDisk() {
 		limit = 2 * d.floor
 	}
-	room := d.left.Load() + d.floor - limit
-	if room < int64(s.o.JournalFiles+1)*s.o.JournalFileSize {
-		return 0
-	}
-	return room
+	return d.left.Load() + d.floor - limit
 }
 
-// giveUpKept deletes kept queues until the rest take at most room bytes of the disk, and their indexes at most half as much memory as the
-// message bodies may. The queues that the broker deleted go before those that users deleted. Within each kind, a queue that is too large by
-// itself goes first, because otherwise all queues of a lower rank would be deleted before it, in vain.
+// roomForKept returns how many bytes are free above the disk alarm. It returns 0 once the disk would be near that alarm even without the
+// removed messages, which give way first.
+func (s *Store) roomForKept() int64 {
+	room := s.roomAboveAlarm()
+	if room+s.shelvedBytes() < s.tightMargin() {
+		return 0
+	}
+	return max(room, 1)
+}
+
+// memoryForKept is how many bytes of memory the indexes of the kept queues may take, and so may those of the removed messages.
+func (s *Store) memoryForKept() int64 { return max(s.budget.Load()/2, leastKeptIndexes) }
+
+// keptBytes returns the size of the kept queues' messages.
+func (s *Store) keptBytes() (stored int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, k := range s.keptQueues.byID {
+		stored += k.Stored
+	}
+	return stored
+}
+
+// giveUpKept deletes kept queues until their indexes fit into memoryForKept, and those that the broker deleted take at most room bytes of
+// the disk. What a user has deleted takes no more space than it took before, so it stays unless room is 0.
+//
+// The queues that the broker deleted go before those that users deleted. Within each kind, a queue that is too large by itself goes first,
+// because otherwise all queues of a lower rank would be deleted before it, in vain.
 func (s *Store) giveUpKept(room int64) {
-	memory := max(s.budget.Load()/2, leastKeptIndexes)
+	memory := s.memoryForKept()
+	bounded := func(k KeptQueue) int64 {
+		if k.ByBroker || room == 0 {
+			return k.Stored
+		}
+		return 0
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var stored, index int64
 	for _, k := range s.keptQueues.byID {
-		stored, index = stored+k.Stored, index+k.Index
+		stored, index = stored+bounded(k), index+k.Index
 	}
 	if stored <= room && index <= memory {
 		return
 	}
 	order := func(k KeptQueue) uint64 {
-		if k.Stored > room || k.Index > memory {
+		if bounded(k) > room || k.Index > memory {
 			return 0
 		}
 		return k.Rank
@@ -139,7 +165,7 @@ func (s *Store) giveUpKept(room int64) {
 		if err := s.discardClosed(k.ID); err != nil {
 			return // the journal has failed, which ends the store
 		}
-		stored, index = stored-k.Stored, index-k.Index
+		stored, index = stored-bounded(k), index-k.Index
 		s.keptQueues.givenUp = append(s.keptQueues.givenUp, k)
 	}
 }

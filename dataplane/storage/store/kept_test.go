@@ -54,12 +54,12 @@ func TestKeptQueuesGiveWayBeforeTheAlarm(t *testing.T) {
 	})
 }
 
-func TestKeptQueueThatIsTooLargeByItselfGoesAlone(t *testing.T) {
+func TestUsersDeletionIsKeptAlthoughItTakesMoreThanIsFree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := smallDisk(t)
 		r.keep(1, 1)
 		r.keep(2, 15)
-		r.wantGivenUp("with less room than the newer queue takes", 2)
+		r.wantGivenUp("with less room than the newer queue takes")
 	})
 }
 

@@ -162,8 +162,9 @@ func TestKeptQueuesAreGivenUpByRankUnlessOneIsTooLargeByItself(t *testing.T) {
 			want []backingqueue.ID
 		}{
 			{"all fit", []KeptQueue{{Stored: 40}, {Stored: 60, Index: memory}}, nil},
-			{"the last fills the room", []KeptQueue{{Stored: 1}, {Stored: room}}, []backingqueue.ID{10}},
-			{"the last exceeds the room", []KeptQueue{{Stored: 1}, {Stored: room + 1}}, []backingqueue.ID{11}},
+			{"the last fills the room", []KeptQueue{{Stored: 1, ByBroker: true}, {Stored: room, ByBroker: true}}, []backingqueue.ID{10}},
+			{"the last exceeds the room", []KeptQueue{{Stored: 1, ByBroker: true}, {Stored: room + 1, ByBroker: true}}, []backingqueue.ID{11}},
+			{"a user's deletion exceeds the room", []KeptQueue{{Stored: room, ByBroker: true}, {Stored: room + 1}}, nil},
 			{"the last fills the memory", []KeptQueue{{Index: 1}, {Index: memory}}, []backingqueue.ID{10}},
 			{"the last exceeds the memory", []KeptQueue{{Index: 1}, {Index: memory + 1}}, []backingqueue.ID{11}},
 			{"the broker deleted the last", []KeptQueue{{Index: 1}, {Index: memory, ByBroker: true}}, []backingqueue.ID{11}},

@@ -336,6 +336,7 @@ func (q *queue) closeHandle() {
 	if q.h != nil {
 		q.h.closed = true
 		q.h.giveBackRoom()
+		q.st.shelf.NoteClosed(q.id)
 		q.h, q.onDamage = nil, nil
 	}
 }

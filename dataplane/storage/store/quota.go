@@ -94,7 +94,7 @@ func (s *Store) ownSize() int64 {
 	if s.j == nil { // the store is being opened
 		return size
 	}
-	size += s.journalSize() - s.unwritten()
+	size += s.journalSize() - s.unwritten() + s.shelvedBytes()
 	for _, p := range s.packs.Files() {
 		size += p.Size + p.IndexSize
 	}

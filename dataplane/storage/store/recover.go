@@ -54,7 +54,7 @@ func (s *Store) start() error {
 		FS: s.fs, Dir: s.dir("journal"), Digests: s.dir("digests"), FileSize: s.o.JournalFileSize, Version: s.o.Format, Log: s.log,
 		Ownership: s.owner, PageCacheIntact: s.pageCacheIntact(), OnFatal: s.o.OnFatal, OnCommit: s.committed, MakeRoom: s.makeRoomFor, SpareBytes: s.space.left.Load,
 		LargeEntrySize: s.o.LargeMessage, OnSynced: s.o.OnSynced,
-		KeepCached: s.keepInPageCache,
+		KeepCached: s.keepInPageCache, BeforeCommit: s.shelf.BeforeCommit,
 	}, survey{r})
 	if err != nil {
 		return err
@@ -71,6 +71,14 @@ func (s *Store) start() error {
 	if err := r.run(); err != nil {
 		return errors.Join(err, r.close())
 	}
+	s.shelf.Recovered(s.IDs(), func(id backingqueue.ID, seq uint64) bool {
+		q := s.queues[id]
+		if q == nil {
+			return false
+		}
+		_, held := q.idx.get(seq)
+		return held
+	})
 	j.Start()
 	if err := r.finish(); err != nil {
 		return errors.Join(err, j.Close(), r.closeFiles())

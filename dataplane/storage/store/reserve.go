@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path"
 
 	"warren/dataplane/base/files/vfs"
@@ -179,6 +180,9 @@ func (s *Store) MakeRoom() bool { return s.makeRoomFor(0) }
 
 // makeRoomFor is MakeRoom for a write that is known to lack that many bytes.
 func (s *Store) makeRoomFor(lacking int64) bool {
+	if s.shelf.GiveUp(math.MaxInt64) > 0 {
+		return true
+	}
 	s.NoteNoRoom(0)
 	s.signal(s.wakeJanitor)
 	return s.releaseCover() || s.releaseReserveFor(lacking)

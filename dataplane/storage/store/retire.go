@@ -99,7 +99,7 @@ func (s *Store) retire(f journal.FileInfo) error {
 		return err
 	}
 	if alive.Len() == 0 {
-		return s.j.Drop(f.ID, s.deletesAtOnce())
+		return s.dropJournalFile(f.ID, f.Size)
 	}
 	err := s.j.HandOver(f.ID, func(path string, frames record.Frames, damaged bool) error {
 		id, err := s.packs.Adopt(path, frames, f.Size, alive)

@@ -68,11 +68,22 @@ func (s *Store) openSpace() error {
 
 // measure asks the file system for its free space, and recomputes from it the room for messages, the alarm, and whether the disk is tight.
 // It also resizes the files that hold space in advance. It refills the reserve and the workspace. It shrinks the cover if the cover has not
-// been needed since the last call.
-func (s *Store) measure() error {
+// been needed since the last call. Removed messages give way before the result counts, so they never make the disk tight.
+func (s *Store) measure() error { return s.measureFor(0) }
+
+// measureFor is measure before a write of so many bytes.
+func (s *Store) measureFor(bytes int64) error {
+	s.space.mu.Lock()
+	defer s.space.mu.Unlock()
+	err := s.measureLocked()
+	for err == nil && s.makeRoomOnShelf(bytes) {
+		err = s.measureLocked()
+	}
+	return err
+}
+
+func (s *Store) measureLocked() error {
 	d := &s.space
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	if !s.spaceReservation.used.Swap(false) {
 		s.shrinkCover(s.coverNeeded())
 	}
@@ -104,9 +115,12 @@ func (s *Store) measure() error {
 	d.quota.hidden.Store(hidden)
 	d.told.Store(d.free.Load() < d.alarm())
 	s.updateBytesToEndAlarm()
-	d.nearAlarm.Store(free < d.effectiveAlarmLimit()+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
+	d.nearAlarm.Store(free < d.effectiveAlarmLimit()+s.tightMargin())
 	return nil
 }
+
+// tightMargin is how many bytes above the alarm's limit the disk begins to count as tight.
+func (s *Store) tightMargin() int64 { return int64(s.o.JournalFiles+1) * s.o.JournalFileSize }
 
 // unwritten returns how many bytes the journal will take from the disk beyond what it has allocated. The result is negative if more is
 // allocated than waits. A batch that is being written may count although the disk has it, so the result errs on the high side.
@@ -137,7 +151,7 @@ func (s *Store) admit(n, fromFloor int64) error {
 		return nil
 	}
 	d.left.Add(n)
-	if err := s.measure(); err != nil {
+	if err := s.measureFor(n); err != nil {
 		return err
 	}
 	left = d.left.Add(-n)

@@ -20,6 +20,7 @@ import (
 	"warren/dataplane/storage/journal"
 	"warren/dataplane/storage/pack"
 	"warren/dataplane/storage/record"
+	"warren/dataplane/storage/removed"
 )
 
 // Options configures Open.
@@ -75,6 +76,7 @@ type Store struct {
 	lock   io.Closer
 	j      *journal.Journal
 	packs  *pack.Set
+	shelf  *removed.Shelf
 	opened time.Time
 
 	mu     sync.Mutex
@@ -112,7 +114,7 @@ type Store struct {
 	calm             atomic.Pointer[chan struct{}] // Publishers wait on this channel while too many bodies are in memory; nil otherwise.
 	stopping         atomic.Bool
 	end              chan struct{}  // closed when stopping is set
-	helpers          sync.WaitGroup // janitor, pager and scrubber
+	helpers          sync.WaitGroup // janitor, pager, scrubber and the tending of the shelf
 
 	deletedMoves *moveGroup // the deleted queues that are being moved into quarantine
 	// For each set in quarantine that a deleted queue is still being moved into, by name, the asideCount that it will have when it is
@@ -193,6 +195,7 @@ func (s *Store) prepare() error {
 	s.packs = pack.New(pack.Options{
 		FS: s.fs, Dir: s.dir("journal"), Indexes: s.dir("digests"), Owner: s.owner.Owner, Log: s.log, Pool: s.o.Pools.Maintenance,
 	})
+	s.openShelf()
 	return nil
 }
 
@@ -302,6 +305,9 @@ func (s *Store) Close() error {
 	s.fs.StopWaiting()
 	err := s.j.Flush()
 	s.stop()
+	if s.j.Err() == nil {
+		s.shelf.Close()
+	}
 	err = errors.Join(err, s.j.Close(), s.packs.Close())
 	for _, q := range qs {
 		err = errors.Join(err, q.segs.Close(), q.spill.Close())

@@ -1,0 +1,93 @@
+package removed
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2/roaring64"
+
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
+)
+
+// replayed remembers which messages were replayed, so that a second replay does not double them. A node also remembers that of messages
+// which it does not have itself. Each record of the log is a list of marks.
+type replayed struct {
+	log    recordLog
+	loaded bool
+	marks  []mark
+}
+
+// mark lists messages of one queue and epoch that were replayed together.
+type mark struct {
+	Queue backingqueue.ID   `msgpack:"q"`
+	Epoch uint64            `msgpack:"e"`
+	At    clock.Even        `msgpack:"t"`
+	Seqs  *roaring64.Bitmap `msgpack:"s"`
+}
+
+func (r *replayed) load() {
+	if !r.loaded {
+		readLog(&r.log, func(marks *[]mark, _ extent) { r.marks = append(r.marks, *marks...) })
+		r.loaded = true
+	}
+}
+
+// MarkReplayed durably records that messages of a queue have been replayed.
+func (v *View) MarkReplayed(queue backingqueue.ID, positions []Position) error {
+	s := v.shelf
+	var marks []mark
+	for _, p := range positions {
+		if len(marks) == 0 || marks[len(marks)-1].Epoch != p.Epoch {
+			marks = append(marks, mark{queue, p.Epoch, s.now, roaring64.New()})
+		}
+		marks[len(marks)-1].Seqs.Add(p.Seq)
+	}
+	for _, m := range marks {
+		m.Seqs.RunOptimize()
+	}
+	r := &s.replayed
+	r.load()
+	r.marks = append(r.marks, marks...)
+	batch, _ := r.log.encode(nil, marks)
+	if err := r.log.write(batch); err != nil {
+		return fmt.Errorf("record replayed messages: %w", err)
+	}
+	return nil
+}
+
+// Replayed returns by epoch the positions from first to last that are marked in a queue.
+func (v *View) Replayed(queue backingqueue.ID, first, last Position) map[uint64]*roaring64.Bitmap {
+	r := &v.shelf.replayed
+	r.load()
+	found := map[uint64]*roaring64.Bitmap{}
+	for _, m := range r.marks {
+		if m.Queue != queue || (Position{m.Epoch, m.Seqs.Maximum()}).Compare(first) < 0 || (Position{m.Epoch, m.Seqs.Minimum()}).Compare(last) > 0 {
+			continue
+		}
+		if found[m.Epoch] == nil {
+			found[m.Epoch] = roaring64.New()
+		}
+		found[m.Epoch].Or(m.Seqs)
+	}
+	if seqs := found[first.Epoch]; seqs != nil {
+		seqs.RemoveRange(0, first.Seq)
+	}
+	if seqs := found[last.Epoch]; seqs != nil && last.Seq < seqs.Maximum() {
+		seqs.RemoveRange(last.Seq+1, seqs.Maximum()+1)
+	}
+	return found
+}
+
+// expireReplayed drops the marks that are older than the keeping time, and so than their messages. A node that keeps nothing still
+// remembers marks for the others. The caller holds s.work.
+func (s *Shelf) expireReplayed() {
+	const leastMillis = 24 * 3600_000
+	r := &s.replayed
+	r.load()
+	before := len(r.marks)
+	r.marks = slices.DeleteFunc(r.marks, func(m mark) bool { return m.At < min(s.oldest, s.now.Add(-leastMillis)) })
+	if len(r.marks) < before {
+		_ = r.log.replace(r.marks) // after a failure, the next start reads the old marks once more
+	}
+}

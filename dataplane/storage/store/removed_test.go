@@ -1,0 +1,447 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/removed"
+	"warren/metadata/base/clock"
+	"warren/metadata/base/must"
+)
+
+const testMessageSize = 4 << 10
+
+// shelfRig is a store that keeps removed messages.
+type shelfRig struct {
+	*rig
+	low     *atomic.Int32
+	bytes   int64
+	forgets atomic.Pointer[[]removed.Forget]
+	queues  map[backingqueue.ID]backingqueue.Queue
+}
+
+func withShelf(t *testing.T, diskBytes int64, test func(r *shelfRig)) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &shelfRig{bytes: 1 << 30}
+		r.rig, r.low = smallDisk(t)
+		r.fs.Limit(diskBytes)
+		r.o.JournalFileSize, r.o.OnFatal = 1<<20, nil
+		r.forgets.Store(new([]removed.Forget))
+		r.reopen()
+		test(r)
+	})
+}
+
+func evenNow() clock.Even { return clock.Even(time.Now().UnixMilli()) }
+
+// begin has the store that was just opened keep removed messages.
+func (r *shelfRig) begin() {
+	r.queues = map[backingqueue.ID]backingqueue.Queue{}
+	r.s.SetDiskFreeLimit(8 << 20)
+	r.free()
+	r.s.KeepRemoved(removed.Settings{
+		Time: time.Hour, Bytes: r.bytes, Exists: func(backingqueue.ID) bool { return true },
+		Now: func() (clock.Even, bool) { return evenNow(), true },
+		Forgets: func(after uint64) []removed.Forget {
+			return slices.DeleteFunc(slices.Clone(*r.forgets.Load()), func(f removed.Forget) bool { return f.Number <= after })
+		},
+	}, evenNow())
+	synctest.Wait()
+}
+
+func (r *shelfRig) reopen() {
+	r.restart()
+	r.begin()
+}
+
+func (r *shelfRig) powerFailure(seed uint64) {
+	r.fs.Fault(func(memfs.Op) error { return unix.EIO })
+	_ = r.s.Close()
+	r.fs.Crash(rand.New(rand.NewPCG(seed, 0)))
+	r.fs.Fault(nil)
+	r.start()
+	r.begin()
+}
+
+func (r *shelfRig) queue(id backingqueue.ID) backingqueue.Queue {
+	if r.queues[id] == nil {
+		r.queues[id], _ = r.open(id)
+		r.queues[id].NoteKeeping(backingqueue.Keeping{
+			Keep: backingqueue.KeepUnconsumed, At: evenNow(), FromStart: r.queues[id].Stats().NextSeq <= 1, Resumed: true,
+		})
+	}
+	return r.queues[id]
+}
+
+func shelfBody(id backingqueue.ID, seq uint64) []byte {
+	return bytes.Repeat(fmt.Appendf(nil, "<%03d/%010d>", id, seq), testMessageSize/16)
+}
+
+// publish appends so many messages to each of the queues in turn.
+func (r *shelfRig) publish(count int, ids ...backingqueue.ID) {
+	r.t.Helper()
+	for i := range count {
+		for _, id := range ids {
+			e := testEntry(max(r.queue(id).Stats().NextSeq, 1), 0)
+			e.Message.Body = shelfBody(id, e.Seq)
+			_, err := r.queue(id).Append(e)
+			must.Succeed(r.t, err)
+		}
+		if i%20 == 19 {
+			r.flush()
+			r.free()
+			synctest.Wait()
+		}
+	}
+	r.flush()
+}
+
+// remove empties a queue. A cause of 0 keeps nothing.
+func (r *shelfRig) remove(id backingqueue.ID, cause backingqueue.Cause) {
+	r.t.Helper()
+	all, q := []backingqueue.Range{{First: 0, Last: 1 << 40}}, r.queue(id)
+	var err error
+	if cause == 0 {
+		_, err = q.Remove(all)
+	} else {
+		_, err = q.RemoveAndKeep(all, backingqueue.Removal{
+			VHost: "/", Name: fmt.Sprint("q", id), Cause: cause, At: evenNow(), EpochOf: func(uint64) uint64 { return 1 },
+		})
+	}
+	must.Succeed(r.t, err)
+	r.flush()
+}
+
+// traffic sends so many MiB through a queue whose messages are consumed, so that the store leaves its older files.
+func (r *shelfRig) traffic(mebibytes int) {
+	for range mebibytes {
+		r.publish(256, 99)
+		r.remove(99, 0)
+		time.Sleep(100 * time.Millisecond)
+	}
+	time.Sleep(3 * time.Second)
+}
+
+// found returns the positions of a queue's removed messages, page by page, and checks their contents.
+func (r *shelfRig) found(id backingqueue.ID, causes backingqueue.Causes) (seqs []uint64) {
+	r.t.Helper()
+	const limit = 100
+	for after, more := (removed.Position{}), true; more; {
+		must.Succeed(r.t, r.s.Removed().View(func(v *removed.View) error {
+			page, err := v.List(removed.Filter{Queue: id, Causes: causes, When: removed.Interval{Until: removed.Forever}}, after, limit)
+			for i, m := range page {
+				e, err := v.Read(page[i:])
+				if err != nil || !bytes.Equal(e.Message.Body, shelfBody(id, m.Seq)) || m.BodySize != testMessageSize {
+					r.t.Fatalf("message %d of queue %d is %.40q: %v", m.Seq, id, e.Message.Body, err)
+				}
+				seqs, after = append(seqs, m.Seq), m.Position
+			}
+			more = len(page) == limit
+			return err
+		}))
+	}
+	return seqs
+}
+
+func (r *shelfRig) wantFound(when string, id backingqueue.ID, first, last uint64) {
+	r.t.Helper()
+	seqs := r.found(id, backingqueue.AnyCause)
+	if len(seqs) != int(last+1-first) || len(seqs) > 0 && (seqs[0] != first || seqs[len(seqs)-1] != last) {
+		r.t.Errorf("%s, queue %d has %d removed messages, want %d to %d; log: %s", when, id, len(seqs), first, last, r.log)
+	}
+}
+
+// knows reports whether the node vouches for a queue's removals at a time.
+func (r *shelfRig) knows(id backingqueue.ID, cause backingqueue.Cause, at clock.Even) (known bool) {
+	must.Succeed(r.t, r.s.Removed().View(func(v *removed.View) error {
+		known = slices.ContainsFunc(v.Coverage(id, backingqueue.CausesOf(cause)).Known(), removed.Interval{From: at, Until: at}.Overlaps)
+		return nil
+	}))
+	return known
+}
+
+func (r *shelfRig) shelfHas(text string) bool {
+	return slices.ContainsFunc(r.files("data/removed"), func(name string) bool {
+		content, err := vfs.ReadFile(r.fs, "data/removed/"+name)
+		return err == nil && bytes.Contains(content, []byte(text))
+	})
+}
+
+func TestRemovedMessagesOutlastTheirFilesAndRestarts(t *testing.T) {
+	withShelf(t, 200<<20, func(r *shelfRig) {
+		r.publish(500, 1, 2, 3)
+		r.traffic(4)
+		r.remove(1, backingqueue.Purged)
+		r.remove(2, backingqueue.Expired)
+		at := evenNow()
+		r.wantFound("in the store's packs", 1, 1, 500)
+		r.remove(3, 0)
+		r.traffic(8)
+		for _, when := range []string{"on the shelf", "after a restart"} {
+			r.wantFound(when, 1, 1, 500)
+			r.wantFound(when, 2, 1, 500)
+			r.wantFound(when, 3, 1, 0)
+			if n := len(r.found(2, backingqueue.ByOperator)); n > 0 || r.queue(1).Stats().Messages > 0 || !r.knows(1, backingqueue.Expired, at) {
+				t.Errorf("%s, %d expired messages count as purged, the queue is not empty, or the time is unknown", when, n)
+			}
+			r.reopen()
+		}
+		if r.knows(1, backingqueue.Acknowledged, at) {
+			t.Error("the node vouches for acknowledged messages, which the queue does not keep")
+		}
+		time.Sleep(time.Hour)
+		r.wantFound("after the keeping time", 1, 1, 0)
+		time.Sleep(2 * time.Minute)
+		if u := r.s.Removed().Usage(); u != (removed.Usage{}) || r.shelfHas("<001/") {
+			t.Errorf("after the keeping time, the shelf has %+v in %v", u, r.files("data/removed"))
+		}
+	})
+}
+
+func TestFewRemovedMessagesDoNotHoldWholeFiles(t *testing.T) {
+	withShelf(t, 200<<20, func(r *shelfRig) {
+		for range 10 {
+			r.publish(3, 1)
+			r.remove(1, backingqueue.Rejected)
+			r.traffic(1)
+		}
+		r.traffic(4)
+		r.wantFound("after sieving", 1, 1, 30)
+		if bytes := r.s.Removed().Bytes(); bytes == 0 || bytes > 31*(testMessageSize+100) {
+			r.t.Errorf("30 messages take %d bytes", bytes)
+		}
+		r.reopen()
+		r.wantFound("after a restart", 1, 1, 30)
+	})
+}
+
+func TestNothingIsKeptBeforeTheStoreIsToldTo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &shelfRig{queues: map[backingqueue.ID]backingqueue.Queue{}, bytes: 1 << 30}
+		r.rig, _ = smallDisk(t)
+		r.forgets.Store(new([]removed.Forget))
+		r.publish(10, 1)
+		r.remove(1, backingqueue.Purged)
+		at := evenNow()
+		r.traffic(4)
+		if slices.Contains(r.files("data"), "removed") {
+			t.Error("the store has a directory for removed messages")
+		}
+		r.begin()
+		if r.wantFound("later", 1, 1, 0); r.knows(1, backingqueue.Purged, at) || !r.knows(1, backingqueue.Purged, evenNow()) {
+			t.Error("the node must vouch for the time since it was told, and for no other")
+		}
+	})
+}
+
+func TestPurgeSurvivesAPowerFailureAndOtherRemovalsBecomeUnknown(t *testing.T) {
+	for seed := range uint64(20) {
+		withShelf(t, 200<<20, func(r *shelfRig) {
+			r.publish(300, 1, 2)
+			r.traffic(int(seed % 5))
+			r.remove(1, backingqueue.Purged)
+			r.remove(2, backingqueue.Expired)
+			at := evenNow()
+			time.Sleep(time.Duration(seed/5) * 400 * time.Millisecond)
+			r.powerFailure(seed)
+			r.queue(1)
+			r.queue(2)
+			r.traffic(4)
+			r.wantFound("after a power failure", 1, 1, 300)
+			if !r.knows(1, backingqueue.Purged, at) {
+				t.Errorf("seed %d: the time of the purge is unknown", seed)
+			}
+			if n := len(r.found(2, backingqueue.AnyCause)); n < 300 && r.knows(2, backingqueue.Expired, at) {
+				t.Errorf("seed %d: the node has %d of 300 expired messages, and vouches for the time", seed, n)
+			}
+		})
+	}
+}
+
+func TestPurgeThatACrashHasUndoneIsNotFound(t *testing.T) {
+	withShelf(t, 200<<20, func(r *shelfRig) {
+		r.publish(10, 1)
+		r.fs.Fault(func(op memfs.Op) error {
+			if op.Kind == memfs.OpSync && strings.HasSuffix(op.Path, ".journal") {
+				return unix.EIO
+			}
+			return nil
+		})
+		_, err := r.queue(1).RemoveAndKeep([]backingqueue.Range{{First: 1, Last: 10}}, backingqueue.Removal{
+			Cause: backingqueue.Purged, At: evenNow(), EpochOf: func(uint64) uint64 { return 1 },
+		})
+		must.Succeed(t, err)
+		_ = r.s.j.Flush()
+		r.powerFailure(1)
+		if r.wantFound("after the crash", 1, 1, 0); r.queue(1).Stats().Messages != 10 {
+			t.Errorf("the queue has %d messages", r.queue(1).Stats().Messages)
+		}
+	})
+}
+
+func TestQueueThatRemovesTheMostGivesUpItsOldest(t *testing.T) {
+	withShelf(t, 400<<20, func(r *shelfRig) {
+		r.bytes = 6 << 20
+		r.reopen()
+		r.publish(3000, 1) // twice the bound
+		r.publish(100, 2)
+		r.remove(1, backingqueue.Purged)
+		r.remove(2, backingqueue.Rejected)
+		began := evenNow()
+		for range 30 {
+			r.publish(256, 3)
+			r.remove(3, backingqueue.OverLength)
+			time.Sleep(2 * time.Second)
+		}
+		r.traffic(12)
+		r.wantFound("beside a queue that drops", 1, 1, 3000)
+		r.wantFound("beside a queue that drops", 2, 1, 100)
+		dropped := r.found(3, backingqueue.AnyCause)
+		if len(dropped) < 256 || len(dropped) > 6*256 || dropped[len(dropped)-1] != 30*256 {
+			t.Errorf("%d dropped messages are kept", len(dropped))
+		}
+		if r.knows(3, backingqueue.OverLength, began) || !r.knows(2, backingqueue.Rejected, began) {
+			t.Error("only the queue that has given messages up must have an unknown time")
+		}
+	})
+}
+
+func TestRemovedMessagesGiveWayBeforeTheAlarm(t *testing.T) {
+	capacity := func(purged int) (accepted int) {
+		withShelf(t, 60<<20, func(r *shelfRig) {
+			r.publish(purged, 1)
+			r.remove(1, backingqueue.Purged)
+			at := evenNow()
+			r.traffic(4)
+			r.wantFound("with room", 1, 1, uint64(purged))
+			for ; r.free() >= 8<<20; accepted += 20 {
+				if r.low.Load() > 0 {
+					t.Fatalf("the disk is low while %d bytes are kept", r.s.Removed().Bytes())
+				}
+				r.publish(20, 2)
+			}
+			if r.s.Removed().Bytes() > 0 || purged > 0 && r.knows(1, backingqueue.Purged, at) {
+				t.Errorf("during the alarm, %d bytes are kept, or the node vouches for the purge", r.s.Removed().Bytes())
+			}
+			r.remove(2, backingqueue.Purged)
+			time.Sleep(time.Second)
+			if n := len(r.found(2, backingqueue.AnyCause)); r.free() < 12<<20 || n < accepted/2 {
+				t.Errorf("after a purge during the alarm, %d bytes are free, and %d of %d messages are kept", r.free(), n, accepted)
+			}
+		})
+		return accepted
+	}
+	if with, without := capacity(8000), capacity(0); with < without-300 {
+		t.Errorf("a disk with a kept purge takes %d messages, and an empty one %d", with, without)
+	}
+}
+
+func TestRemovedMessagesCountAsFree(t *testing.T) {
+	for name, needsRoom := range map[string]func(r *shelfRig) bool{
+		"a synchronisation": func(r *shelfRig) bool { return r.s.CanSpare(25 << 20) },
+		"a large message": func(r *shelfRig) bool {
+			_, err := r.queue(2).Append(testEntry(1, 30<<20))
+			return err == nil && r.s.j.Flush() == nil
+		},
+		"a refused write": func(r *shelfRig) bool { return r.s.MakeRoom() && r.s.Removed().Bytes() == 0 && r.low.Load() == 0 },
+	} {
+		withShelf(t, 60<<20, func(r *shelfRig) {
+			r.publish(8000, 1)
+			r.remove(1, backingqueue.Purged)
+			if r.traffic(4); r.free() > 25<<20 || !needsRoom(r) {
+				t.Errorf("%s finds no room beside %d kept bytes", name, r.s.Removed().Bytes())
+			}
+		})
+	}
+}
+
+func TestForgottenMessagesCannotBeReadAndLeaveTheDisk(t *testing.T) {
+	withShelf(t, 200<<20, func(r *shelfRig) {
+		r.publish(300, 1, 2, 2, 2, 2, 2, 3)
+		r.remove(1, backingqueue.Purged)
+		r.remove(2, backingqueue.Purged)
+		r.remove(3, 0)
+		r.traffic(4)
+		if !r.shelfHas("<001/") || !r.shelfHas("<003/") {
+			t.Fatal("the shelf lacks the files")
+		}
+		r.forgets.Store(&[]removed.Forget{{Number: 1, Queue: removed.Queue{VHost: "/", Name: "q1"}, Until: evenNow()}})
+		r.wantFound("at once", 1, 1, 0)
+		time.Sleep(10 * time.Second)
+		r.forgets.Store(new([]removed.Forget))
+		r.publish(5, 1)
+		r.remove(1, backingqueue.Purged)
+		r.reopen()
+		r.wantFound("after a later purge", 1, 301, 305)
+		r.wantFound("after another queue was forgotten", 2, 1, 1500)
+		if r.shelfHas("<001/") || r.shelfHas("<003/") {
+			t.Error("forgotten or consumed messages are still on the shelf")
+		}
+	})
+}
+
+func TestFailureOfTheShelfDoesNotEndTheStore(t *testing.T) {
+	withShelf(t, 200<<20, func(r *shelfRig) {
+		r.publish(600, 1)
+		r.fs.Fault(func(op memfs.Op) error {
+			if strings.Contains(op.Path, "/removed") {
+				return unix.EIO
+			}
+			return nil
+		})
+		r.remove(1, backingqueue.Purged)
+		at := evenNow()
+		r.traffic(6)
+		r.fs.Fault(nil)
+		if n := len(r.found(1, backingqueue.AnyCause)); r.s.j.Err() != nil || n < 600 && r.knows(1, backingqueue.Purged, at) {
+			t.Errorf("the store says %v, and vouches for a purge of which it has %d messages", r.s.j.Err(), n)
+		}
+	})
+}
+
+func TestDamagedNotesBecomeUnknown(t *testing.T) {
+	withShelf(t, 200<<20, func(r *shelfRig) {
+		r.publish(10, 1)
+		r.remove(1, backingqueue.Purged)
+		at := evenNow()
+		r.stop()
+		for _, name := range r.files("data/removed") {
+			if strings.HasSuffix(name, ".notes") {
+				must.Succeed(t, r.fs.FlipBit("data/removed/"+name, 30, 1))
+			}
+		}
+		r.start()
+		r.begin()
+		if r.queue(1); r.knows(1, backingqueue.Purged, at) {
+			t.Error("the node vouches for a purge whose notes are damaged")
+		}
+	})
+}
+
+func TestMarksOfAReplayAreDurable(t *testing.T) {
+	withShelf(t, 200<<20, func(r *shelfRig) {
+		must.Succeed(t, r.s.Removed().View(func(v *removed.View) error {
+			return v.MarkReplayed(1, []removed.Position{{Epoch: 1, Seq: 2}, {Epoch: 1, Seq: 5}, {Epoch: 2, Seq: 5}, {Epoch: 2, Seq: 9}})
+		}))
+		r.powerFailure(1)
+		must.Succeed(t, r.s.Removed().View(func(v *removed.View) error {
+			marked := v.Replayed(1, removed.Position{Epoch: 1, Seq: 3}, removed.Position{Epoch: 2, Seq: 8})
+			if got := fmt.Sprint(marked); got != "map[1:{5} 2:{5}]" {
+				t.Errorf("marked are %s", got)
+			}
+			return nil
+		}))
+	})
+}

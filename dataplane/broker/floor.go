@@ -154,11 +154,14 @@ func (n *Node) logUpgradeStep() {
 
 // enableStoreFormats lets the store of messages use the formats that the enabled flags allow. Below the floor, the store writes what every
 // release reads. From the floor on it may keep old messages in packs, files that all queues share. The packs' indexes then hold
-// the messages' priorities.
+// the messages' priorities. With the flag of release 0.9, the store also keeps removed messages.
 func (n *Node) enableStoreFormats(s *state.State) {
 	if !s.AtFloor() {
 		return
 	}
 	n.storage.Store().IndexPriorities()
 	n.storage.Store().UsePacks()
+	if s.FeatureEnabled(state.FeatureRelease9) {
+		n.storage.Store().KeepRemoved(n.shelfSettings(), n.Time())
+	}
 }

@@ -123,6 +123,8 @@ type Assignment struct {
 	StoreAll bool
 	// With ConfirmConsumed, a message that a consumer has acknowledged is confirmed without waiting for the disks.
 	ConfirmConsumed bool
+	// Keep says which removed messages the copies keep for a replay.
+	Keep backingqueue.Keep
 }
 
 // Term describes one master's period in office.

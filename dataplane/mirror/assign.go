@@ -54,6 +54,7 @@ func (r *Replica) Assign(a Assignment) error {
 		return err
 	}
 	r.updateRole(prev)
+	r.reportKeeping()
 	// A master gives new mirrors the position from which they follow, and reviews which publishes still need a second disk.
 	if r.role == Master && (a.View.Version != prev.View.Version || a.TwoDisks != prev.TwoDisks) {
 		if err := r.sendPosition(); err != nil {

@@ -161,7 +161,7 @@ func TestOnlyAnAcknowledgementOrAPurgeGivesUpAMissingPosition(t *testing.T) {
 	for reason, found := range map[queue.Reason]uint64{queue.ReasonAcked: 1, queue.ReasonPurged: 1, queue.ReasonDropped: 0, queue.ReasonExpired: 0} {
 		g := alone(t, 3).a
 		g.meetDamage(2)
-		_, err := g.rep.Backing().Remove(runsOf(2, 2), reason)
+		_, err := g.rep.Backing().Remove(runsOf(2, 2), reason, 0)
 		g.must(err)
 		wantEqual(t, "found", g.rep.meta.lost.found, found)
 		wantEqual(t, "missing", g.rep.Backing().MissingCount(), 1-int(found))

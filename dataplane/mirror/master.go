@@ -455,7 +455,7 @@ func (r *Replica) broadcastControl(payload []byte) error {
 }
 
 // Remove implements queue.Backing.
-func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op, error) {
+func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason, cause backingqueue.Cause) (queue.Op, error) {
 	r := b.r
 	if r.role != Master {
 		return 0, fmt.Errorf("remove from queue %q, epoch %d: %w", r.cfg.Name, r.assignment.Epoch, ErrNotActing)
@@ -471,15 +471,15 @@ func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op,
 	if err := r.removeMissing(op, rs, reason); err != nil {
 		return 0, err
 	}
-	for len(rs) > 0 {
+	for k := r.decideKeeping(cause); len(rs) > 0; {
 		part := r.limits.rangesInMessage(rs)
 		rs = rs[len(part):]
-		n, persistent, err := r.drop(part)
+		n, persistent, err := r.dropAndKeep(part, k)
 		if err != nil {
 			return 0, err
 		}
 		need := persistent > 0 && r.cfg.Durable
-		if err := r.removed(op, part, reason, n, need); err != nil {
+		if err := r.removed(op, part, reason, k, n, need); err != nil {
 			return 0, err
 		}
 	}
@@ -488,7 +488,7 @@ func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op,
 
 // removed broadcasts that n messages were removed in the ranges, and notes when op will be stable. need says that the removal must
 // be durable. If n is 0, the messages had been removed before, so op only waits for all earlier broadcasts.
-func (r *Replica) removed(op queue.Op, rs []backingqueue.Range, reason queue.Reason, n int, need bool) error {
+func (r *Replica) removed(op queue.Op, rs []backingqueue.Range, reason queue.Reason, k kept, n int, need bool) error {
 	urgency := removalNeed(reason)
 	if n == 0 {
 		need = r.cfg.Durable
@@ -498,7 +498,8 @@ func (r *Replica) removed(op queue.Op, rs []backingqueue.Range, reason queue.Rea
 			class = gm.Barrier
 		}
 		d := deferred{
-			class: class, payload: encodeRemove(rs, uint8(reason), n), lsn: r.q.Last(), need: needFor(need, urgency), lazy: urgency != needNow,
+			class: class, payload: encodeKeptRemove(rs, uint8(reason), n, k), lsn: r.q.Last(),
+			need: needFor(need, urgency), lazy: urgency != needNow,
 		}
 		if err := r.castDeferred(d); err != nil {
 			return err

@@ -177,7 +177,7 @@ func (r *Replica) applyRemove(p *op) (durabilityNeed, error) {
 			return needNothing, err
 		}
 	}
-	_, persistent, err := r.drop(p.ranges)
+	_, persistent, err := r.dropAndKeep(p.ranges, p.kept)
 	if err != nil {
 		return needNothing, err
 	}
@@ -193,8 +193,13 @@ func (r *Replica) applyRemove(p *op) (durabilityNeed, error) {
 
 // drop removes the ranges from the store. It returns how many messages it has removed, and how many of them were persistent.
 func (r *Replica) drop(rs []backingqueue.Range) (n, persistent int, err error) {
+	return r.dropAndKeep(rs, kept{})
+}
+
+// dropAndKeep is drop for one of the queue's removals, whose messages may be kept.
+func (r *Replica) dropAndKeep(rs []backingqueue.Range, k kept) (n, persistent int, err error) {
 	before := r.q.Stats()
-	if _, err := r.q.Remove(rs); err != nil {
+	if _, err := r.removeFromStore(rs, k); err != nil {
 		return 0, 0, r.failed("remove messages", err)
 	}
 	after := r.q.Stats()
@@ -284,6 +289,7 @@ func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) err
 	// Counts of positions outside the master's range belong to messages that were removed meanwhile.
 	r.returns.forgetIf(func(seq uint64) bool { return p.count == 0 || seq < p.oldest || seq >= p.seq })
 	r.stream = stream{epoch: p.epoch, master: sender}
+	r.reportKeeping()
 	missing, _ := r.MissingCount()
 	r.env.Report(r.event(BaselineKnown, sender, missing, fmt.Sprintf("from position %d on", p.seq)))
 	return r.saveMeta()

@@ -41,7 +41,7 @@ func (r *Replica) removeMissing(op queue.Op, rs []backingqueue.Range, reason que
 	for len(missing) > 0 {
 		part := r.limits.rangesInMessage(missing)
 		missing = missing[len(part):]
-		if err := r.removed(op, part, reason, positionsIn(part), r.cfg.Durable); err != nil {
+		if err := r.removed(op, part, reason, kept{}, positionsIn(part), r.cfg.Durable); err != nil {
 			return err
 		}
 	}

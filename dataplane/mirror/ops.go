@@ -62,6 +62,7 @@ type op struct {
 	number uint64
 	count  int                   // Remove: how many messages the master dropped; Position: how many it holds
 	reason uint8                 // Remove
+	kept   kept                  // Remove
 	first  bool                  // Origins: the first chunk
 	id     backingqueue.OriginID // OriginOpened
 	ranges []backingqueue.Range  // Remove, Delivered
@@ -148,10 +149,18 @@ func encodeRefused(ref, number uint64) []byte {
 	return fastmsgpack.AppendUint(fastmsgpack.AppendUint(head(start(24), 2, opRefused), ref), number)
 }
 
-func encodeRemove(rs []backingqueue.Range, reason uint8, count int) []byte {
-	b := head(start(16+10*len(rs)), 3, opRemove)
-	b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, uint64(reason)), uint64(count))
-	return appendRanges(b, rs)
+// encodeKeptRemove appends the cause and the time only if the messages are kept. Release 0.8 skips these two fields.
+func encodeKeptRemove(rs []backingqueue.Range, reason uint8, count int, k kept) []byte {
+	fields := 3
+	if k.cause != 0 {
+		fields = 5
+	}
+	b := head(start(26+10*len(rs)), fields, opRemove)
+	b = appendRanges(fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, uint64(reason)), uint64(count)), rs)
+	if k.cause == 0 {
+		return b
+	}
+	return fastmsgpack.AppendInt(fastmsgpack.AppendUint(b, uint64(k.cause)), int64(k.at))
 }
 
 func encodeDelivered(rs []backingqueue.Range) []byte {
@@ -392,6 +401,10 @@ func (o *op) decode(r *fastmsgpack.Reader, n int) (fields int, err error) {
 	case opRemove:
 		o.reason = uint8(r.Uint())
 		o.count, o.ranges = int(r.Uint()), readRanges(r)
+		if n >= 5 {
+			o.kept = kept{backingqueue.Cause(r.Uint()), clock.Even(r.Int())}
+			return 5, nil
+		}
 		return 3, nil
 	case opDelivered:
 		o.ranges = readRanges(r)

@@ -68,7 +68,7 @@ func TestRemovalsShareSyncs(t *testing.T) {
 	g.attach(3)
 	g.progress(g.number, g.number)
 	c = g.countSyncs()
-	op, err := g.rep.Backing().Remove([]backingqueue.Range{{First: 1, Last: 1}}, queue.ReasonAcked)
+	op, err := g.rep.Backing().Remove([]backingqueue.Range{{First: 1, Last: 1}}, queue.ReasonAcked, 0)
 	g.must(err)
 	removal := g.number
 	if len(g.lazy) != 1 || g.lazy[0] != removal {
@@ -93,7 +93,7 @@ func TestUnmirroredWhileSomethingWaits(t *testing.T) {
 	g.sync()
 	_, _, err := g.rep.Backing().Publish(chX, backingqueue.Entry{Number: 1, Message: message.Message{Body: []byte("transient")}})
 	g.must(err)
-	op, err := g.rep.Backing().Remove([]backingqueue.Range{{}}, queue.ReasonDropped) // nothing: a barrier
+	op, err := g.rep.Backing().Remove([]backingqueue.Range{{}}, queue.ReasonDropped, 0) // nothing: a barrier
 	g.must(err)
 	g.events = nil
 	a.Mirrored, a.View, a.Synchronised = false, gm.View{Version: 2, Members: []gm.Member{mA}}, []bool{true}
@@ -117,7 +117,7 @@ func TestTransientMessageOfAnUnmirroredQueueCostsNoSync(t *testing.T) {
 	c := g.countSyncs()
 	_, seq, err := g.rep.Backing().Publish(chX, backingqueue.Entry{Number: 1, Message: message.Message{Body: []byte("transient")}})
 	g.must(err)
-	_, err = g.rep.Backing().Remove([]backingqueue.Range{{First: seq, Last: seq}}, queue.ReasonAcked)
+	_, err = g.rep.Backing().Remove([]backingqueue.Range{{First: seq, Last: seq}}, queue.ReasonAcked, 0)
 	g.must(err)
 	g.flush()
 	c.wants(t, "a transient message and its removal", "")

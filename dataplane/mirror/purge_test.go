@@ -12,7 +12,7 @@ import (
 func TestPurgeGivesLostMessagesUpOnAllCopies(t *testing.T) {
 	g := masterWithoutSecond(t)
 	g.flush()
-	op, err := g.rep.Backing().Remove(runsOf(2, 2), queue.ReasonPurged)
+	op, err := g.rep.Backing().Remove(runsOf(2, 2), queue.ReasonPurged, 0)
 	g.must(err)
 	purge := g.sent[len(g.sent)-1]
 	g.sync()

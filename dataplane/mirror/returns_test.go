@@ -48,7 +48,7 @@ func TestReturnsOutliveTheMaster(t *testing.T) {
 	told(returnCount{1, 2 * defaultLimits.OutboxOperations, 0})
 
 	b.SetReturns(3, 3)
-	_, err := b.Remove([]backingqueue.Range{{First: 1, Last: 100}}, queue.ReasonPurged)
+	_, err := b.Remove([]backingqueue.Range{{First: 1, Last: 100}}, queue.ReasonPurged, 0)
 	g.must(err)
 	if left := g.rep.returns; len(left.pages)+len(left.unsent) > 0 {
 		t.Errorf("after a purge: %v", left)
@@ -78,7 +78,7 @@ func TestDeathMarksAreDurableWithTheNextRemoval(t *testing.T) {
 	before := g.number
 	g.events = nil
 	g.rep.Backing().SetReturns(mark.seq, mark.count+1)
-	_, err := g.rep.Backing().Remove([]backingqueue.Range{{}}, queue.ReasonDropped)
+	_, err := g.rep.Backing().Remove([]backingqueue.Range{{}}, queue.ReasonDropped, 0)
 	g.must(err)
 	g.sync()
 	g.progress(g.number, before)

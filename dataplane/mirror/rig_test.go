@@ -333,7 +333,7 @@ func (g *rig) MissingChanged() {}
 // acknowledge removes a position as a consumer's acknowledgement does.
 func (g *rig) acknowledge(seq uint64) {
 	g.t.Helper()
-	_, err := g.rep.Backing().Remove(span(seq, seq+1), queue.ReasonAcked)
+	_, err := g.rep.Backing().Remove(span(seq, seq+1), queue.ReasonAcked, 0)
 	g.must(err)
 }
 

@@ -230,7 +230,7 @@ func TestUnmirroredAndBack(t *testing.T) {
 	if !g.ring {
 		t.Fatal("no ring")
 	}
-	op, err := g.rep.Backing().Remove([]backingqueue.Range{{First: 1, Last: 1}}, queue.ReasonAcked)
+	op, err := g.rep.Backing().Remove([]backingqueue.Range{{First: 1, Last: 1}}, queue.ReasonAcked, 0)
 	g.must(err)
 	g.publish(3, queue.PublishStored)
 	g.sync()
@@ -276,7 +276,7 @@ func TestOutbox(t *testing.T) {
 	g.sync()
 	g.full = true
 	g.publish(2, queue.PublishWindowFull)
-	op, err := g.rep.Backing().Remove([]backingqueue.Range{{First: 1, Last: 1}}, queue.ReasonAcked)
+	op, err := g.rep.Backing().Remove([]backingqueue.Range{{First: 1, Last: 1}}, queue.ReasonAcked, 0)
 	g.must(err)
 	sent := g.number
 	g.progress(sent, sent)

@@ -100,7 +100,7 @@ func (p *pair) take(batches []sentSync) {
 func (p *pair) remove(seqs ...uint64) {
 	p.t.Helper()
 	for _, s := range seqs {
-		_, err := p.a.rep.Backing().Remove([]backingqueue.Range{{First: s, Last: s}}, queue.ReasonAcked)
+		_, err := p.a.rep.Backing().Remove([]backingqueue.Range{{First: s, Last: s}}, queue.ReasonAcked, 0)
 		p.a.must(err)
 	}
 }

@@ -233,7 +233,7 @@ func TestJoinerKnowsConsumed(t *testing.T) {
 	g.assign(1, 1, mA, 1, mA)
 	g.attach(1)
 	g.publish(1, queue.PublishStored)
-	op1, err := g.rep.Backing().Remove([]backingqueue.Range{{First: 1, Last: 1}}, queue.ReasonAcked)
+	op1, err := g.rep.Backing().Remove([]backingqueue.Range{{First: 1, Last: 1}}, queue.ReasonAcked, 0)
 	g.must(err)
 	if op1 != 1 {
 		t.Fatalf("op %d", op1)
@@ -252,7 +252,7 @@ func TestJoinerKnowsConsumed(t *testing.T) {
 		t.Fatalf("vouched for a mirror that lacks a message: %+v", g.proposed)
 	}
 	before = len(g.sent)
-	_, err = g.rep.Backing().Remove([]backingqueue.Range{{First: 2, Last: 2}}, queue.ReasonAcked)
+	_, err = g.rep.Backing().Remove([]backingqueue.Range{{First: 2, Last: 2}}, queue.ReasonAcked, 0)
 	g.must(err)
 	g.flush()
 	if len(g.proposed) != 0 {

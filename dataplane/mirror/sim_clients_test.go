@@ -366,7 +366,7 @@ func (t *simTerm) arrived(b queue.Backing, m upMessage, seq uint64) {
 }
 
 func (t *simTerm) remove(b queue.Backing, a opAck, seq uint64) {
-	op, err := b.Remove([]backingqueue.Range{{First: seq, Last: seq}}, queue.ReasonAcked)
+	op, err := b.Remove([]backingqueue.Range{{First: seq, Last: seq}}, queue.ReasonAcked, 0)
 	if err != nil {
 		t.n.s.fail("%s: remove: %v", t.n.name, err)
 	}

@@ -315,7 +315,7 @@ func (p *Process) endAtDeliveryLimit(seq uint64) (over bool) {
 		p.letters.add(seq, pendingLetter{reason: ReasonDeliveryLimit, size: p.b.BodySize(seq)})
 	default:
 		p.letters.countDeaths(ReasonDeliveryLimit, false, 1)
-		p.remove([]backingqueue.Range{{First: seq, Last: seq}}, ReasonDropped)
+		p.removeAs([]backingqueue.Range{{First: seq, Last: seq}}, ReasonDropped, backingqueue.OverDeliveryLimit)
 	}
 	return true
 }

@@ -49,8 +49,9 @@ type Backing interface {
 	// CloseOrigin forgets an origin whose channel is gone and whose publishes are all stable.
 	CloseOrigin(origin backingqueue.OriginID) error
 	// Remove drops messages for good. Events.OpStable follows with the returned Op when the removal is stable. For ReasonAcked and
-	// ReasonPurged, that includes the missing positions in the ranges, which then no longer count as lost.
-	Remove(rs []backingqueue.Range, reason Reason) (Op, error)
+	// ReasonPurged, that includes the missing positions in the ranges, which then no longer count as lost. cause is what an operator who
+	// searches the removed messages is told, and is 0 if the messages live on elsewhere.
+	Remove(rs []backingqueue.Range, reason Reason, cause backingqueue.Cause) (Op, error)
 	// ConfirmConsumed says that a message needs no disk any more, because a consumer has processed it. If the queue's policy allows that,
 	// Events.Confirmable follows without waiting for the disks.
 	ConfirmConsumed(seq uint64)
@@ -103,6 +104,15 @@ const (
 	// ReasonTaken is like ReasonAcked for messages that an operator removes. The operator waits for the removal.
 	ReasonTaken
 )
+
+// cause returns the cause of a removal that destroys its messages.
+func (r Reason) cause() backingqueue.Cause {
+	return [...]backingqueue.Cause{
+		ReasonAcked: backingqueue.Acknowledged, ReasonExpired: backingqueue.Expired, ReasonDropped: backingqueue.OverLength,
+		ReasonPurged: backingqueue.Purged, ReasonRejected: backingqueue.Rejected, ReasonDeliveryLimit: backingqueue.OverDeliveryLimit,
+		ReasonTaken: backingqueue.Deleted,
+	}[min(r, ReasonTaken)]
+}
 
 // Events are the callbacks by which a Backing notifies its queue process.
 type Events interface {

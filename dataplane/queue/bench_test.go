@@ -34,7 +34,7 @@ func (b *thin) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.Pu
 	return queue.PublishStored, e.Seq, nil
 }
 
-func (b *thin) Remove(rs []backingqueue.Range, _ queue.Reason) (queue.Op, error) {
+func (b *thin) Remove(rs []backingqueue.Range, _ queue.Reason, _ backingqueue.Cause) (queue.Op, error) {
 	for _, r := range rs {
 		for seq := r.First; seq <= r.Last; seq++ {
 			b.removed[seq%uint64(len(b.ring))] = true

@@ -246,7 +246,7 @@ func (f *fake) CloseOrigin(id backingqueue.OriginID) error {
 	return nil
 }
 
-func (f *fake) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op, error) {
+func (f *fake) Remove(rs []backingqueue.Range, reason queue.Reason, cause backingqueue.Cause) (queue.Op, error) {
 	return queue.Op(f.append(fakeOp{kind: 'r', ranges: rs, reason: reason})), nil
 }
 

@@ -96,7 +96,7 @@ func (p *Process) trimLate() {
 
 // bodiesArrived gives messages that were late the state that they have reached meanwhile. Any other becomes ready.
 func (p *Process) bodiesArrived(rs []backingqueue.Range) {
-	var dropped []backingqueue.Range
+	var dropped [ReasonTaken + 1][]backingqueue.Range // by the reason in the death mark
 	for _, g := range rs {
 		for seq := g.First; seq <= g.Last; seq++ {
 			u, held := p.unacked[seq]
@@ -112,11 +112,14 @@ func (p *Process) bodiesArrived(rs []backingqueue.Range) {
 			case dead && p.set.DeadLetter:
 				p.letters.add(seq, pendingLetter{reason: p.letters.reasonOf(seq), size: p.b.BodySize(seq)})
 			case dead:
-				dropped = addRange(dropped, seq)
+				reason := min(p.letters.reasonOf(seq), ReasonTaken)
+				dropped[reason] = addRange(dropped[reason], seq)
 			case p.b.RetryTime(seq) > p.now && !p.retries.has(seq):
 				p.retries.add(seq, p.b.RetryTime(seq))
 			}
 		}
 	}
-	p.remove(dropped, ReasonDropped)
+	for reason, rs := range dropped {
+		p.removeAs(rs, ReasonDropped, Reason(reason).cause())
+	}
 }

@@ -101,10 +101,12 @@ func (p *Process) Discard(seqs []uint64, moved bool) Barrier {
 		delete(p.ready.unseen, seq)
 		rs = addRange(rs, seq)
 	}
-	if !moved {
+	if moved {
+		p.removeAs(rs, ReasonTaken, 0)
+	} else {
 		p.countPurged(len(seqs))
+		p.remove(rs, ReasonTaken)
 	}
-	p.remove(rs, ReasonTaken)
 	return p.Barrier()
 }
 

@@ -327,7 +327,12 @@ func (p *Process) LettersDone(positions []protocol.Position) error {
 // finish removes the messages of letters that all targets have. LettersConfirmed is output once that removal is stable.
 func (l *letters) finish(positions []protocol.Position) {
 	l.countRestored(positions)
-	byReason := map[Reason][]backingqueue.Range{}
+	type removal struct {
+		reason Reason
+		cause  backingqueue.Cause // set only for letters that no queue has taken
+	}
+	removals := map[removal][]backingqueue.Range{}
+	var order []removal
 	for _, at := range positions {
 		if d := l.pending[at.Seq]; d != nil && d.sent {
 			reason := d.reason
@@ -337,11 +342,18 @@ func (l *letters) finish(positions []protocol.Position) {
 			if reason == ReasonDeliveryLimit || rejectedBeforeBackup {
 				reason = ReasonDropped
 			}
-			byReason[reason] = addRange(byReason[reason], at.Seq)
+			r := removal{reason: reason}
+			if d.lost {
+				r.cause = d.reason.cause()
+			}
+			if removals[r] == nil {
+				order = append(order, r)
+			}
+			removals[r] = addRange(removals[r], at.Seq)
 		}
 	}
-	for _, reason := range []Reason{ReasonRejected, ReasonExpired, ReasonDropped} {
-		l.remove(byReason[reason], reason)
+	for _, r := range order {
+		l.removeAs(removals[r], r.reason, r.cause)
 	}
 	for _, at := range positions {
 		if d := l.pending[at.Seq]; d != nil && d.sent {

@@ -265,7 +265,7 @@ func (re Restore) Rewind(hold bool) error {
 			}
 		}
 	}
-	re.p.remove(ready, ReasonPurged)
+	re.p.removeAs(ready, ReasonPurged, 0) // the restore brings the messages again
 	re.p.kind.purged()
 	if err := re.End(); err != nil {
 		return err

@@ -74,14 +74,17 @@ func (t *term) fail(what string, err error) {
 
 // remove removes messages from the Backing for good, with their notes and retries, and counts those of open restores.
 // The removal becomes lastOp.
-func (t *term) remove(rs []backingqueue.Range, reason Reason) {
+func (t *term) remove(rs []backingqueue.Range, reason Reason) { t.removeAs(rs, reason, reason.cause()) }
+
+// removeAs is remove with a cause that does not follow from the reason; see Backing.Remove.
+func (t *term) removeAs(rs []backingqueue.Range, reason Reason, cause backingqueue.Cause) {
 	if len(rs) == 0 || !t.active() {
 		return
 	}
 	t.restores.countRemovals(rs, reason)
 	t.notes.removed(rs)
 	t.retries.remove(rs)
-	op, err := t.b.Remove(rs, reason)
+	op, err := t.b.Remove(rs, reason, cause)
 	if err != nil {
 		t.fail("remove messages", err)
 		return

@@ -155,6 +155,7 @@ var settings = map[string]setting{
 	"stream-filter-size-bytes":      {atLeast(0), "filter size", 0},
 	"target-group-size":             {atLeast(1), "target group size", largerWins},
 	ConfirmWhen:                     {oneOf(ConfirmStored, ConfirmStoredOrConsumed), "confirm-when value; use stored or stored-or-consumed", 0},
+	KeepRemoved:                     {oneOf(KeepNone, KeepUnconsumed, KeepAll), "keep-removed value; use none, unconsumed or all", operatorWins},
 	"consumer-timeout":              {atLeast(0), "consumer timeout", 0},
 	"consumer-disconnected-timeout": {atLeast(0), "consumer disconnected timeout", 0},
 	"federation-upstream":           {isString, "federation upstream name", 0},

@@ -129,16 +129,19 @@ func FeatureOf(cmd Command) string {
 	case *AddStandIn, *ReadmitCopy, *NotePurge, *GiveBack, *AlterQueue, *ForgetDeleted, *DropKeptCopies, *UndeleteQueue, *UndeleteVhost:
 		return FeatureRelease8
 	case *SetPolicy:
+		if _, has := c.Policy.Definition.Raw(policy.KeepRemoved); has {
+			return FeatureRelease9
+		}
 		if _, has := c.Policy.Definition.Raw(policy.ConfirmWhen); has {
 			return FeatureRelease8
 		}
 	case *Import:
 		parts, _ := c.decode() // Preparation.Complete refuses an import that cannot be decoded
+		needed := ""
 		for _, part := range parts {
-			if flag := FeatureOf(part); flag != "" {
-				return flag
-			}
+			needed = max(needed, FeatureOf(part)) // the flag of a later release has a greater name
 		}
+		return needed
 	}
 	return ""
 }

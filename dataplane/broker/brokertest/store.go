@@ -73,7 +73,7 @@ func (s *store) CloseOrigin(id backingqueue.OriginID) error {
 	return nil
 }
 
-func (s *store) Remove(rs []backingqueue.Range, _ queue.Reason) (queue.Op, error) {
+func (s *store) Remove(rs []backingqueue.Range, _ queue.Reason, _ backingqueue.Cause) (queue.Op, error) {
 	s.Drop(rs)
 	s.op++
 	op := s.op

@@ -143,7 +143,11 @@ type Config struct {
 	// KeepMaintenance: a node that was drained stays in maintenance over a restart, until it is revived.
 	KeepMaintenance bool
 	// KeepDeleted is how long a deletion of a queue or virtual host that this node carries out can be undone. With 0, nothing is kept.
+	// It is also how long this node keeps removed messages.
 	KeepDeleted time.Duration
+	// KeepRemovedBytes bounds the disk space of the removed messages that no operator has purged or deleted. With 0, this node keeps no
+	// removed messages at all.
+	KeepRemovedBytes uint64
 	// Private is Sources.Private. pluginPorts are the ports that WithFreePorts has chosen for the plugins of a private node, each under the
 	// plugin's usual port.
 	Private     bool
@@ -292,6 +296,7 @@ func Default() *Config {
 		QueueMasterLocator:  "client-local",
 		SyncBatchSize:       4096,
 		KeepDeleted:         day,
+		KeepRemovedBytes:    10 << 30,
 		Internode:           Internode{Listen: Listener{Host: "0.0.0.0", Port: DefaultInternodePort}},
 		STOMP:               defaultSTOMP(),
 		MQTT:                defaultMQTT(),

@@ -153,6 +153,7 @@ func warrenKeys() []key {
 		value("warren.metadata_snapshot_after", func(c *Config) *uint64 { return &c.SnapshotAfter }, optional(number[uint64](16, 1_000_000))),
 		value("warren.keep_maintenance", func(c *Config) *bool { return &c.KeepMaintenance }, flag()),
 		value("warren.keep_deleted", func(c *Config) *time.Duration { return &c.KeepDeleted }, durationBetween(0, 30*day)),
+		value("warren.keep_removed_bytes", func(c *Config) *uint64 { return &c.KeepRemovedBytes }, form[uint64]{ParseBytes, always[uint64]}),
 		value("warren.witness", func(c *Config) *bool { return &c.Witness }, flag()),
 		value("warren.load_definitions.skip_unsupported", func(c *Config) *bool { return &c.DefinitionsSkip }, flag()),
 		value("warren.load_definitions.map_nodes", func(c *Config) *string { return &c.DefinitionsNodes }, form[string]{func(s string) (string, error) {

@@ -233,6 +233,9 @@ func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
 	if q.Effective.ConfirmsConsumed() && !q.MayConfirmConsumed() {
 		notes = append(notes, Note{policy.ConfirmWhen, "quorum queues, streams and the queues of shovels confirm only from the disks"})
 	}
+	if value, set := q.Effective.String(policy.KeepRemoved); set && value != q.KeepsRemoved() {
+		notes = append(notes, Note{policy.KeepRemoved, "streams, transient queues and exclusive queues keep no removed messages"})
+	}
 	if q.DeclaredType() == state.Classic {
 		return notes
 	}

@@ -5,6 +5,8 @@ import (
 
 	"warren/dataplane/gm"
 	"warren/dataplane/mirror"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
@@ -30,12 +32,23 @@ func RingMember(m state.Member) gm.Member {
 	return gm.Member{Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex}
 }
 
+// Keep returns which removed messages the copies of a queue keep.
+func Keep(q *state.Queue) backingqueue.Keep {
+	switch q.KeepsRemoved() {
+	case policy.KeepAll:
+		return backingqueue.KeepAll
+	case policy.KeepUnconsumed:
+		return backingqueue.KeepUnconsumed
+	}
+	return backingqueue.KeepNone
+}
+
 // Assignment extracts from a queue's record the facts that its mirror.Replica needs.
 func Assignment(q *state.Queue) mirror.Assignment {
 	a := mirror.Assignment{
 		Mirrored: q.HasRing(), Status: mirror.Running, Epoch: q.Epoch, LastLossEpoch: q.LastLossEpoch, Purge: q.Purge,
 		LastGapEpoch: q.LastGapEpoch(), ReportsFollowing: q.AwaitsFollowingReport(), MayWithdraw: q.MayWithdrawPromotion(), Holders: q.Holders(),
-		Durable: q.Durable, StoreAll: q.PersistsTransient(), ConfirmConsumed: q.ConfirmsConsumed(),
+		Durable: q.Durable, StoreAll: q.PersistsTransient(), ConfirmConsumed: q.ConfirmsConsumed(), Keep: Keep(q),
 		// LastSynchronised is set when the queue goes down, and kept until the revived master acts. So a running queue that has it is still
 		// recovering.
 		Recovering: len(q.LastSynchronised) > 0, View: gm.View{Version: q.ViewVersion},

@@ -1,0 +1,46 @@
+package mirror
+
+import (
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
+)
+
+// This file has a copy keep the messages that its queue removes (docs/design/removed-messages.md). The master decides which removals are
+// kept, and sends their cause and time along, so that all copies take the same notes. A copy keeps nothing that it drops for reasons of
+// its own, such as a synchronisation.
+
+// kept is the cause and the time of a removal whose messages are kept. The zero value stands for any other removal.
+type kept struct {
+	cause backingqueue.Cause
+	at    clock.Even
+}
+
+// decideKeeping returns how the master keeps the messages that it removes now for a cause.
+func (r *Replica) decideKeeping(cause backingqueue.Cause) kept {
+	if !r.assignment.Keep.Causes().Has(cause) || r.cfg.Calendar == nil {
+		return kept{}
+	}
+	return kept{cause, r.cfg.Calendar.Now()}
+}
+
+// removeFromStore removes the messages in the ranges from the store.
+func (r *Replica) removeFromStore(rs []backingqueue.Range, k kept) (backingqueue.LSN, error) {
+	if k.cause == 0 {
+		return r.q.Remove(rs)
+	}
+	return r.q.RemoveAndKeep(rs, backingqueue.Removal{VHost: r.cfg.VHost, Name: r.cfg.Name, Cause: k.cause, At: k.at, EpochOf: r.meta.epochOf})
+}
+
+// reportKeeping tells the store which of the queue's removals this copy sees from now on.
+func (r *Replica) reportKeeping() {
+	a := &r.assignment
+	if a.Status != Running || r.cfg.Calendar == nil {
+		return
+	}
+	k := backingqueue.Keeping{At: r.cfg.Calendar.Now(), FromStart: r.next <= wholeHistory}
+	leads := a.Master == r.self
+	if leads || r.IsComplete() {
+		k.Keep, k.Resumed = a.Keep, leads && a.LastLossEpoch != a.Epoch
+	}
+	r.q.NoteKeeping(k)
+}

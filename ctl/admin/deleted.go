@@ -12,6 +12,9 @@ const (
 	// ListDeleted lists the newest deletion first. Without a virtual host, it lists the deleted virtual hosts and the queues that were deleted
 	// singly. With one, it lists only that name's, and also the queues that were deleted with the virtual host.
 	ListDeleted List[DeletedSelector, info.DeletedObject] = "list_deleted"
+	// AwaitKeptBuffers waits briefly until removed shovels and federation links have deleted their queues in this cluster, and lists those
+	// that are kept. Nodes before 0.9 do not know the request.
+	AwaitKeptBuffers List[RemovedJobs, info.DeletedObject] = "await_kept_buffers"
 	// Undelete brings back the newest deletion that matches. Errors: CodeNotFound, CodeRefused, and CodeDenied if the user lacks a permission.
 	Undelete Query[DeletedSelector, info.Undeletion] = "undelete"
 	// ForgetDeleted destroys all deletions that match, and lists them. The HTTP API checks the permission to configure the queue. Error: CodeNotFound.
@@ -26,4 +29,15 @@ type DeletedSelector struct {
 	Queue string `msgpack:"queue"`
 	// ID, unless it is 0, chooses one of several deletions of that name.
 	ID uint64 `msgpack:"id"`
+}
+
+// RemovedJobs names the shovels and federation links of a virtual host that a command may have removed.
+type RemovedJobs struct {
+	VHost string `msgpack:"vhost"`
+	// Shovel names one shovel. AllShovels and Links stand for any shovel and any link of the virtual host.
+	Shovel     string `msgpack:"shovel"`
+	AllShovels bool   `msgpack:"all_shovels"`
+	Links      bool   `msgpack:"links"`
+	// Age is how long ago the command began.
+	Age time.Duration `msgpack:"age"`
 }

@@ -1,8 +1,10 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +14,7 @@ import (
 	"warren/ctl/admin/format"
 	"warren/ctl/monitor/why"
 	"warren/dataplane/base/info"
+	"warren/metadata/parameter"
 )
 
 // This file has the commands that list, undelete and destroy the queues and virtual hosts that are kept after their deletion.
@@ -84,6 +87,31 @@ func (c *call) warnOfEarlierDeletions(ctx context.Context, node Client, vhost, q
 	}
 }
 
+// removeJobs calls remove, which may end shovels or federation links. It then says which of their queues were deleted with messages, and
+// how to get those back.
+func (c *call) removeJobs(ctx context.Context, node Client, jobs admin.RemovedJobs, remove func() error) error {
+	began := time.Now()
+	if err := remove(); err != nil || jobs.Shovel == "" && !jobs.Links {
+		return err
+	}
+	jobs.Age = time.Since(began)
+	kept, _ := admin.AwaitKeptBuffers.All(ctx, node, jobs) // the removal has succeeded, so a failure here only costs the warning
+	for _, d := range kept {
+		c.warn(format.Escape(fmt.Sprintf("queue '%s' was deleted, and is kept until %s. Messages: %v. To undo: rabbitmqctl undelete --vhost %s %s",
+			d.Name, d.KeptUntil.UTC().Format(time.RFC3339), orUnknown(d.Messages), why.Quote(d.VHost), why.Quote(d.Name))))
+	}
+	return nil
+}
+
+// clearParameter removes a runtime parameter of a virtual host.
+func (c *call) clearParameter(ctx context.Context, node Client, p admin.ParameterName) error {
+	jobs := admin.RemovedJobs{VHost: p.VHost, Links: strings.HasPrefix(p.Component, parameter.ComponentUpstream)} // also a set of upstreams
+	if p.Component == parameter.ComponentShovel {
+		jobs.Shovel = p.Name
+	}
+	return c.removeJobs(ctx, node, jobs, func() error { return admin.ClearParameter.Do(ctx, node, p) })
+}
+
 func forgetDeleted(ctx context.Context, c *call, node Client, choice admin.DeletedSelector) error {
 	forgotten, err := admin.ForgetDeleted.All(ctx, node, choice)
 	if err != nil {
@@ -113,6 +141,7 @@ func deletedColumns() []column[info.DeletedObject] {
 		knownColumn("deleted_by", func(d d) any { return d.DeletedBy }),
 		knownColumn("kept_until", func(d d) any { return d.KeptUntil.UTC().Format(time.RFC3339) }),
 		knownColumn("id", func(d d) any { return d.ID }),
+		knownColumn("cause", func(d d) any { return cmp.Or(d.Cause, info.CauseRequested) }), // a node before 0.9 sends no cause
 	}
 }
 
@@ -156,12 +185,18 @@ func undelete(ctx context.Context, c *call, node Client, choice admin.DeletedSel
 	switch {
 	case choice.Queue == "":
 		text = fmt.Sprintf("Vhost '%s' is back. Queues: %d, messages: %v, bindings: %d.", u.Name, u.Queues, orUnknown(u.Messages), u.Bindings)
+	case u.DelayedFor != "":
+		text = fmt.Sprintf("The messages of exchange '%s' in vhost '%s' are back in queue '%s', and are released when they are due. Messages: %v.",
+			u.DelayedFor, choice.VHost, u.Name, orUnknown(u.Messages))
 	case u.Renamed:
 		text = fmt.Sprintf("Queue '%s' in vhost '%s' has been declared again, so the deleted queue is back as '%s'. Messages: %v, bindings given to '%[1]s': %[5]d.",
 			choice.Queue, choice.VHost, u.Name, orUnknown(u.Messages), u.Bindings)
 	}
-	text = format.Escape(text)
-	if u.Renamed && !u.Stream {
+	text = format.Escape(text) + whatHasNotReturned(u)
+	switch {
+	case u.Renamed && u.DelayedFor != "":
+		text += "\nDelete that queue when it is empty."
+	case u.Renamed && !u.Stream:
 		text += "\nTo move its messages over, run:\n  " + c.moveCommand(choice.VHost, u.Name, choice.Queue)
 	}
 	if len(u.Down) > 0 {
@@ -169,6 +204,21 @@ func undelete(ctx context.Context, c *call, node Client, choice admin.DeletedSel
 			text, len(u.Down), format.Escape(why.Quote(choice.VHost)), format.Escape(why.Quote(u.Down[0])))
 	}
 	return c.answer(text, fields{"undeleted": u})
+}
+
+// whatHasNotReturned returns the lines about the messages that an undeletion could not bring back. Each begins with a line break.
+func whatHasNotReturned(u info.Undeletion) (lines string) {
+	if u.Transient != nil && *u.Transient > 0 {
+		lines += fmt.Sprintf("\nMessages that have not returned because they were transient: %d.", *u.Transient)
+	}
+	if u.Missing != nil && *u.Missing > 0 {
+		lines += fmt.Sprintf("\nPersistent messages that have expired, were lost with their copies, or have been consumed already: %d.", *u.Missing)
+	}
+	if u.AbsentSeconds > 0 && u.DelayedFor == "" { // a node before 0.9 does not send the time
+		absent := time.Duration(math.Ceil(u.AbsentSeconds)) * time.Second
+		lines += fmt.Sprintf("\nFor %v, publishes could not reach it, although they may have been confirmed.", absent)
+	}
+	return lines
 }
 
 // moveCommand returns the command line that moves all messages of one queue to another.

@@ -72,7 +72,7 @@ func clearParameterCommand() command {
 		}),
 		run: change(func(ctx context.Context, c *call, node Client) error {
 			if c.args[0] != vhostLimits {
-				return rewordNoParameter(admin.ClearParameter.Do(ctx, node, admin.ParameterName{VHost: c.vhost, Component: c.args[0], Name: c.args[1]}))
+				return rewordNoParameter(c.clearParameter(ctx, node, admin.ParameterName{VHost: c.vhost, Component: c.args[0], Name: c.args[1]}))
 			}
 			if c.args[1] != "limits" {
 				return errorf(exitUnavailable, "Parameter does not exist")

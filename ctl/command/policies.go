@@ -146,7 +146,9 @@ func clearPolicyCommand(w policyKind) command {
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			trial := admin.PolicyTrial{Policy: info.Policy{VHost: c.vhost, Name: c.args[0]}, Operator: w.prefix != ""}
 			warnings := askForWarnings(ctx, node, admin.ClearingWarnings, trial)
-			err := w.remove.Do(ctx, node, admin.ObjectName{VHost: c.vhost, Name: c.args[0]})
+			err := c.removeJobs(ctx, node, admin.RemovedJobs{VHost: c.vhost, Links: w.prefix == ""}, func() error {
+				return w.remove.Do(ctx, node, admin.ObjectName{VHost: c.vhost, Name: c.args[0]})
+			})
 			switch admin.CodeOf(err) {
 			case "":
 				for _, sentence := range warnings {

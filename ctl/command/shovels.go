@@ -83,11 +83,11 @@ func restartShovelCommand() command {
 func deleteShovelCommand() command {
 	return command{
 		name: "delete_shovel", tools: []string{toolCtl}, group: groupParameters,
-		summary: "Deletes a shovel. A source queue keeps its messages; those that wait to be sent from an exchange are lost",
+		summary: "Deletes a shovel. A source queue keeps its messages; those that wait to be sent from an exchange can be undeleted",
 		usage:   "[--vhost <vhost>] <name>", details: []string{"<name>", "Shovel to delete"}, guides: []string{"shovel"}, least: 1, most: 1, running: true,
 		banner: line(func(c *call) string { return fmt.Sprintf("Deleting shovel %s in vhost %s", c.args[0], c.vhost) }),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return rewordNoShovel(c, admin.ClearParameter.Do(ctx, node, shovelNamed(c)))
+			return rewordNoShovel(c, c.clearParameter(ctx, node, shovelNamed(c)))
 		}),
 	}
 }

@@ -118,7 +118,9 @@ func deleteVHostCommand() command {
 		least: 1, most: 1, running: true,
 		banner: named(`Deleting vhost "%s" ...`),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			err := admin.DeleteVHost.Do(ctx, node, admin.VHostDeletion{Name: c.args[0], ForGood: c.set["for-good"]})
+			err := c.removeJobs(ctx, node, admin.RemovedJobs{VHost: c.args[0], AllShovels: true, Links: true}, func() error {
+				return admin.DeleteVHost.Do(ctx, node, admin.VHostDeletion{Name: c.args[0], ForGood: c.set["for-good"]})
+			})
 			if err == nil {
 				c.warnOfEarlierDeletions(ctx, node, c.args[0], "")
 			}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,10 +15,6 @@ import (
 	"warren/metadata/state"
 )
 
-// undeleteAttempts limits the attempts at one undeletion. An attempt fails if, between its plan and its commit, another queue takes the
-// name or a policy changes.
-const undeleteAttempts = 3
-
 // deletedAdmin answers the requests about deleted queues and virtual hosts that are still kept. A deletion leaves a tombstone in the
 // metadata, and can be undone until warren.keep_deleted has passed. A tombstone holds the deleted queues, and has Definitions if it can
 // bring back a whole virtual host. To forget a deletion is to destroy what is kept.
@@ -26,6 +23,7 @@ type deletedAdmin struct{ *adapter }
 func (a deletedAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.HandleList(admin.ListDeleted, a.list),
+		admin.HandleList(admin.AwaitKeptBuffers, a.awaitKeptBuffers),
 		admin.HandleChangingQuery(admin.Undelete, a.undelete),
 		admin.HandleChangingList(admin.ForgetDeleted, a.forget),
 		admin.HandleQuery(admin.DeletionRetention, func(context.Context, admin.None) (time.Duration, error) { return a.n.DeletionRetention(), nil }),
@@ -61,8 +59,8 @@ func (a deletedAdmin) list(ctx context.Context, c admin.DeletedSelector) (rows [
 			continue
 		}
 		for _, d := range t.Queues {
-			// The internal queues of exchanges and of MQTT are not listed.
-			if !state.IsHoldingQueue(d.Queue.Name) {
+			// The internal queues of exchanges and of MQTT are not listed if they can return only with their virtual host.
+			if !state.IsHoldingQueue(d.Queue.Name) || t.Definitions == nil {
 				rows = append(rows, a.describeDeletion(deletion{t, d}))
 			}
 		}
@@ -74,23 +72,44 @@ func (a deletedAdmin) describeDeletion(d deletion) info.DeletedObject {
 	t, queues := d.tombstone, d.tombstone.Queues
 	row := info.DeletedObject{
 		ID: t.ID, Kind: info.DeletedVHost, VHost: t.Vhost, Name: t.Vhost, OfDeletedVHost: t.OfDeletedVhost(), DeletedBy: t.Deletion.User,
+		Cause: cmp.Or(string(t.Deletion.Cause), info.CauseRequested),
 	}
 	a.n.View(func(s *state.State) {
 		row.DeletedAt, row.KeptUntil = s.Calendar().Real(t.Deletion.At).Time().UTC(), s.Calendar().Real(t.Deletion.Until).Time().UTC()
 	})
+	if t.Deletion.IsUndated() { // it has just happened
+		row.DeletedAt, row.DeletedBy = a.n.Now().UTC(), removals.Broker.Name
+		row.KeptUntil = row.DeletedAt.Add(a.n.DeletionRetention())
+	}
 	if d.queue != nil {
 		row.Kind, row.Name, queues = info.DeletedQueue, d.queue.Queue.Name, []*state.DeletedQueue{d.queue}
 	}
 	row.Queues = len(queues)
-	if t.Deletion.Counted && len(queues) == len(t.Queues) { // a virtual host's messages are counted only together
-		row.Messages = &t.Deletion.Messages
-	}
+	row.Messages = returnable(t, queues)
 	for _, q := range queues {
 		if copies := len(q.Queue.LastSynchronised); row.Copies == nil || copies < *row.Copies {
 			row.Copies = &copies
 		}
 	}
 	return row
+}
+
+// counted reports whether the tombstone's counts are those of the queues. A virtual host's messages are counted only together.
+func counted(t *state.Tombstone, queues []*state.DeletedQueue) bool {
+	return t.Deletion.Counted && len(queues) == len(t.Queues)
+}
+
+// returnable returns how many messages can return with some queues of a tombstone, or nil if that is not known.
+func returnable(t *state.Tombstone, queues []*state.DeletedQueue) *uint64 {
+	hasCopy := func(d *state.DeletedQueue) bool { return len(d.Queue.Members) > 0 }
+	lacksCompleteCopy := func(d *state.DeletedQueue) bool { return len(d.Queue.LastSynchronised) == 0 }
+	switch {
+	case !slices.ContainsFunc(queues, hasCopy):
+		return new(uint64(0))
+	case !counted(t, queues), t.Deletion.Messages > 0 && slices.ContainsFunc(queues, lacksCompleteCopy):
+		return nil
+	}
+	return &t.Deletion.Messages
 }
 
 // chosen returns the deletions that a request names, the newest first, or an error if there are none.
@@ -131,23 +150,42 @@ func (a deletedAdmin) undelete(ctx context.Context, c admin.DeletedSelector) (in
 	if a.n.Sealed() {
 		return info.Undeletion{}, admin.Errorf(admin.CodeRefused, "the cluster is sealed for a switch of sites; undelete afterwards")
 	}
-	for attempt := 1; ; attempt++ {
-		found, err := a.chosen(ctx, c)
-		if err != nil {
-			return info.Undeletion{}, err
+	var found []deletion
+	var out info.Undeletion
+	var absent time.Duration
+	err := a.n.Masters.RepeatWhileOutdated(ctx, func() (err error) {
+		if found, err = a.chosen(ctx, c); err != nil {
+			return err
 		}
-		out, err := a.undeleteOne(ctx, found[0])
-		if err == nil && len(found) > 1 {
-			out.Warnings = append(out.Warnings, fmt.Sprintf("this was the newest of %d deletions of that name; "+
-				"'rabbitmqctl list_deleted' shows the others, and --id chooses one", len(found)))
-		}
-		if errors.Is(err, state.ErrExists) {
-			return out, admin.Errorf(admin.CodeRefused, "vhost '%s' exists again. Delete the new one and then undelete with --id %d, or undelete the "+
-				"old queues into it one by one; 'rabbitmqctl list_deleted --vhost' lists them", c.VHost, found[0].tombstone.ID)
-		}
-		if !errors.Is(err, state.ErrInUse) || attempt == undeleteAttempts {
-			return out, refusal(err)
-		}
+		absent = a.n.Now().Sub(a.describeDeletion(found[0]).DeletedAt)
+		out, err = a.undeleteOne(ctx, found[0])
+		return err
+	})
+	if errors.Is(err, state.ErrExists) {
+		return out, admin.Errorf(admin.CodeRefused, "vhost '%s' exists again. Delete the new one and then undelete with --id %d, or undelete the "+
+			"old queues into it one by one; 'rabbitmqctl list_deleted --vhost' lists them", c.VHost, found[0].tombstone.ID)
+	}
+	if err != nil {
+		return out, refusal(err)
+	}
+	if len(found) > 1 {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("this was the newest of %d deletions of that name; "+
+			"'rabbitmqctl list_deleted' shows the others, and --id chooses one", len(found)))
+	}
+	out.AbsentSeconds = max(absent, 0).Seconds()
+	found[0].noteMissing(&out)
+	return out, nil
+}
+
+// noteMissing adds to the outcome of an undeletion how many of the deleted messages have not returned.
+func (d deletion) noteMissing(out *info.Undeletion) {
+	t := d.tombstone
+	if d.queue != nil && !counted(t, []*state.DeletedQueue{d.queue}) || !t.Deletion.Counted {
+		return
+	}
+	out.Transient = &t.Deletion.Transient
+	if out.Messages != nil {
+		out.Missing = new(t.Deletion.Messages - min(*out.Messages, t.Deletion.Messages))
 	}
 }
 

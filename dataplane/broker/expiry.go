@@ -22,9 +22,10 @@ const callAwaited = "queue.awaited"
 const awaitedTimeout = 2 * time.Second
 
 // DeleteUnused implements queuehost.Clients. It deletes a queue that has been unused for its x-expires. It returns queuehost.ErrNotDeleted if the
-// queue is protected from deletion, is in use again, or may be awaited by a client.
+// queue is protected from deletion, is in use again, may be awaited by a client, or was undeleted and still has messages.
 func (c queueClients) DeleteUnused(ctx context.Context, q *state.Queue) error {
-	if q.Protected || c.inc.node.mayBeAwaited(ctx, q) {
+	spared := c.inc.node.detector.Time() < q.SparedUntil && c.inc.node.countMessages(ctx, []*state.Queue{q}).MayReturn()
+	if q.Protected || spared || c.inc.node.mayBeAwaited(ctx, q) {
 		return queuehost.ErrNotDeleted
 	}
 	messages, err := c.inc.sessions.DeleteExpired(ctx, q)

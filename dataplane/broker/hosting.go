@@ -45,6 +45,7 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		Self: inc.self, Store: n.storage.Store(), Rings: n.host, Metadata: n.meta, Leases: n.detector, Clock: n.detector, Peers: n.links,
 		Clients: queueClients{inc}, IsStopping: n.members.Leaving, Crashed: n.data.Crashed() || again, Fail: inc.cancel, Event: n.Events.Publish,
 		PowerLost: n.data.Identity().PowerLost, GiveBack: n.Salvage.Wake, Orphaned: inc.removeOrphanedCopy, Removals: n.Removals,
+		DeletionRecord:      n.keep,
 		OutdatedBefore:      func() uint64 { return n.data.Identity().OutdatedBefore },
 		BlockReason:         n.publisherBlock,
 		ReplaceLeader:       n.replaceLeader(),

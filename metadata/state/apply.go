@@ -147,7 +147,7 @@ func (s *State) executeTopology(index uint64, cmd Command) Result {
 	case *DeclareExchange:
 		return s.declareExchange(index, c)
 	case *DeleteExchange:
-		return s.deleteExchange(c)
+		return s.deleteExchange(index, c)
 	case *Bind:
 		return s.bind(c)
 	case *ReplayHistory:
@@ -164,6 +164,8 @@ func (s *State) executeTopology(index uint64, cmd Command) Result {
 		return s.undeleteVhost(index, c)
 	case *ForgetDeleted:
 		return s.forgetDeleted(c)
+	case *DescribeDeletion:
+		return s.describeDeletion(c)
 	case *DropKeptCopies:
 		return s.dropKeptCopies(c)
 	case *MendSession:

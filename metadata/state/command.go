@@ -312,6 +312,8 @@ type DeleteExchange struct {
 	Vhost    string `msgpack:"v"`
 	Name     string `msgpack:"n"`
 	IfUnused bool   `msgpack:"u"`
+	// Keep (FeatureRelease9) leaves a tombstone of the exchange's own queue, if it has one.
+	Keep *Deletion `msgpack:"k,omitempty"`
 }
 
 // Bind adds a binding; one that exists already is no error. Owner is the connection that binds, which must own the queue if that is
@@ -379,6 +381,8 @@ type DeleteVhost struct {
 	// host's queues end too. Permanent overrides Keep: it leaves no tombstone, and adds all those queues to DestroyedQueues.
 	Keep      *Deletion `msgpack:"k,omitempty"`
 	Permanent bool      `msgpack:"g,omitempty"`
+	// KeepAutoDelete (FeatureRelease9) lists the auto-delete queues that have messages, by ascending ID. The tombstone omits the others.
+	KeepAutoDelete []uint64 `msgpack:"a,omitempty"`
 }
 
 // PutUser creates a user or replaces it; with Create it is refused with CodeExists if there is one.

@@ -18,7 +18,8 @@ const (
 )
 
 const (
-	// MaxTombstones is how many deletions the cluster keeps.
+	// MaxTombstones is how many deletions the cluster keeps. This bound and the next apply to the users' deletions, and separately to the
+	// broker's.
 	MaxTombstones = 1000
 	// MaxTombstoneObjects is how many queues, bindings and other objects all tombstones but the largest may hold together.
 	MaxTombstoneObjects = 100_000
@@ -31,9 +32,13 @@ type Deletion struct {
 	User  string     `msgpack:"u"`
 	At    clock.Even `msgpack:"a"`
 	Until clock.Even `msgpack:"t"` // when the leader proposes ForgetDeleted
-	// Messages is how many messages were deleted, if they were Counted. Those of a queue that is down cannot be counted.
+	// Messages is how many persistent messages were deleted, if they were Counted. Those of a queue that is down cannot be counted.
 	Messages uint64 `msgpack:"m"`
 	Counted  bool   `msgpack:"c"`
+	// Transient (FeatureRelease9) counts the other messages, which cannot return.
+	Transient uint64 `msgpack:"n,omitempty"`
+	// Cause (FeatureRelease9) is set if the broker has deleted the queue by itself.
+	Cause DeletionCause `msgpack:"w,omitempty"`
 }
 
 // Tombstone is what remains of a deleted queue or virtual host. Immutable.
@@ -128,8 +133,8 @@ func (t *Tombstone) position(queue uint64) (int, bool) {
 	return slices.BinarySearchFunc(t.Queues, queue, func(d *DeletedQueue, id uint64) int { return cmp.Compare(d.Queue.ID, id) })
 }
 
-// CanBeUndeleted reports whether a deletion of the queue can be kept. Other queues hold nothing on disk, or are meant to vanish.
-func (q *Queue) CanBeUndeleted() bool { return q.Durable && !q.Exclusive && !q.AutoDelete }
+// CanBeUndeleted reports whether a deletion of the queue can be kept. Other queues hold nothing that outlasts a restart.
+func (q *Queue) CanBeUndeleted() bool { return q.Durable && !q.Exclusive }
 
 // keepQueue stores the tombstone of a queue that the present command is about to delete.
 func (s *State) keepQueue(index uint64, q *Queue, d Deletion) {
@@ -137,15 +142,16 @@ func (s *State) keepQueue(index uint64, q *Queue, d Deletion) {
 }
 
 // keepVhost stores the tombstone of a virtual host that the present command is about to delete.
-func (s *State) keepVhost(index uint64, v *Vhost, d Deletion) *Tombstone {
+func (s *State) keepVhost(index uint64, v *Vhost, c *DeleteVhost) *Tombstone {
 	limits, _ := tableGet(&s.vhostLimits, v.Name)
-	t := &Tombstone{Deletion: d, Vhost: v.Name, Definitions: &VhostDefinitions{
+	t := &Tombstone{Deletion: *c.Keep, Vhost: v.Name, Definitions: &VhostDefinitions{
 		Vhost: v, Exchanges: s.Exchanges(v.Name), Policies: s.Policies(v.Name, false), Operators: s.Policies(v.Name, true),
 		Bindings:    largeUnder(&s.bindingsTo, key(v.Name, string(KindExchange))),
 		Permissions: s.Permissions(v.Name), Topics: tableUnder(&s.topicPermissions, key(v.Name)), Limits: limits, Parameters: s.Parameters(v.Name),
 	}}
 	for _, q := range s.VhostQueues(v.Name) {
-		if q.CanBeUndeleted() {
+		_, hasMessages := slices.BinarySearch(c.KeepAutoDelete, q.ID)
+		if s.mayKeep(q, c.Keep) && (!q.AutoDelete || hasMessages) {
 			t.Queues = append(t.Queues, s.deletedForm(index, q))
 		}
 	}
@@ -210,16 +216,18 @@ func (s *State) putTombstone(t *Tombstone) {
 
 // surplusTombstone returns the tombstone that must end to make room for next, or nil if there is room. It is taken from the virtual host
 // that has the most, so that one application's deletions do not push out those of another. There, the oldest tombstone without messages
-// goes first, and otherwise the oldest. The tombstones of whole virtual hosts count as one group.
+// goes first, and otherwise the oldest. The tombstones of whole virtual hosts count as one group. The broker's deletions and those of
+// users make room only for their own kind.
 func (s *State) surplusTombstone(next *Tombstone) *Tombstone {
+	rivals := slices.DeleteFunc(s.Tombstones(), func(t *Tombstone) bool { return t.Deletion.ByBroker() != next.Deletion.ByBroker() })
 	objects, largest := next.Objects, next
-	for _, t := range s.tombstones.vals {
+	for _, t := range rivals {
 		objects += t.Objects
 		if t.Objects > largest.Objects {
 			largest = t
 		}
 	}
-	tooMany := len(s.tombstones.vals) >= MaxTombstones
+	tooMany := len(rivals) >= MaxTombstones
 	if !tooMany && objects-largest.Objects <= MaxTombstoneObjects {
 		return nil
 	}
@@ -230,7 +238,7 @@ func (s *State) surplusTombstone(next *Tombstone) *Tombstone {
 		oldest, empty *Tombstone
 	}
 	groups, heaviest := map[string]*group{}, &group{}
-	for _, t := range s.tombstones.vals {
+	for _, t := range rivals {
 		name, weight := t.Vhost, 1
 		if t.Definitions != nil {
 			name = ""

@@ -116,13 +116,11 @@ func TestUndeletionThatWasCheckedAgainstOlderPoliciesIsRefused(t *testing.T) {
 func TestOnlyDurableQueuesAreKeptAndOnlyWithTheFlag(t *testing.T) {
 	m := newMachine8(t, "a")
 	owner := Owner{Node: "a", Incarnation: 1}
-	for _, d := range []DeclareQueue{{}, {Durable: true, AutoDelete: true}, {Durable: true, Exclusive: true, Owner: owner}} {
+	for _, d := range []DeclareQueue{{}, {Durable: true, Exclusive: true, Owner: owner}} {
 		d.Vhost, d.Name, d.Node = "/", "q", "a"
 		m.ok(&d)
 		m.ok(&DeleteQueue{Vhost: "/", Name: "q", Keep: withMessages})
 	}
-	m.declare("q", "a")
-	m.ok(&DeleteQueue{Vhost: "/", Name: "q", Keep: withMessages, Expired: true})
 	before := newMachine(t, "a")
 	before.declare("q", "a")
 	before.ok(&DeleteQueue{Vhost: "/", Name: "q", Keep: withMessages})

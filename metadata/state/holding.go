@@ -67,21 +67,23 @@ func holdingQueuePolicy(d policy.Definition) policy.Definition {
 	return out
 }
 
-// dropHoldingQueue deletes the queue in which an exchange's messages wait.
-func (s *State) dropHoldingQueue(x *Exchange) {
-	name := OwnQueue(x.Name, x.Type)
-	if q, ok := s.Queue(x.Vhost, name); ok && name != "" {
+// dropHoldingQueues deletes the queues in which an exchange's messages wait. They are kept until DescribeDeletion has decided.
+func (s *State) dropHoldingQueues(x *Exchange) {
+	for _, q := range s.holdingQueuesOf(x) {
+		if undated := (Deletion{Cause: CauseExchange}); s.mayKeep(q, &undated) {
+			s.keepQueue(s.index, q, undated)
+		}
 		s.dropQueue(q)
 	}
 }
 
-// isLiveHoldingQueue reports whether q is the holding queue of an exchange that still exists. Such a queue cannot be deleted by itself.
+// isLiveHoldingQueue reports whether q is the own queue of an exchange that still exists. Such a queue cannot be deleted by itself.
 func (s *State) isLiveHoldingQueue(q *Queue) bool {
 	exchange, ok := q.HoldingExchange()
 	if ok {
 		_, ok = s.Exchange(q.Vhost, exchange)
 	}
-	return ok
+	return ok && (q.Name == HoldingQueue(exchange) || q.Name == HistoryQueue(exchange))
 }
 
 // unbindHoldingExchanges removes the bindings from exchanges with holding queues to a queue that is lost, before that queue is deleted. An auto-delete

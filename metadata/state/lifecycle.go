@@ -45,6 +45,7 @@ func lifecycleCommands() []Command {
 		&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}, &MarkDeparting{}, &CountLateEnd{}, &ClaimSalvage{},
 		&AddStandIn{}, &ReadmitCopy{}, &NotePurge{}, &GiveBack{}, &RaiseFloor{}, &AlterQueue{},
 		&ForgetDeleted{}, &DropKeptCopies{}, &UndeleteQueue{}, &UndeleteVhost{}, &ReportFollowing{}, &ReleaseHolder{},
+		&DescribeDeletion{},
 	}
 }
 
@@ -125,13 +126,13 @@ func (s *State) forgetNode(index uint64, c *ForgetNode) Result {
 		s.forgotten = max(s.forgotten, n.Incarnation)
 	}
 	s.changes = append(s.changes, Change{Kind: NodeForgotten, OldNode: n})
-	s.dropFromTombstones(c.Node, func(KeptCopy) bool { return true })
 	for _, was := range largeAll(&s.queues) {
 		// The deletion of an earlier queue in this loop may have deleted a holding queue too.
 		if !s.wentAlong(was) {
 			s.forgetInQueue(index, was, c.Node)
 		}
 	}
+	s.dropFromTombstones(c.Node, func(KeptCopy) bool { return true }) // last, because the loop may have kept a holding queue
 	return Result{}
 }
 

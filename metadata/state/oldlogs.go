@@ -105,6 +105,9 @@ func (s *State) keepsUnfilledStandIns() bool { return s.FeatureEnabled(FeatureRe
 // hasHolders: a copy that may have messages which its queue lacks keeps its place until it has given them back.
 func (s *State) hasHolders() bool { return s.FeatureEnabled(FeatureRelease8) }
 
+// keepsAutomaticDeletions: the broker's own deletions, and those of auto-delete queues, can leave a tombstone.
+func (s *State) keepsAutomaticDeletions() bool { return s.FeatureEnabled(FeatureRelease9) }
+
 // keepsDeleted: a deletion can leave a tombstone, and the state lists the queues that were destroyed for good.
 func (s *State) keepsDeleted() bool { return s.FeatureEnabled(FeatureRelease8) }
 

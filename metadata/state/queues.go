@@ -200,12 +200,13 @@ func (s *State) deleteQueue(index uint64, c *DeleteQueue) Result {
 	if s.isLiveHoldingQueue(q) || expiredUnderSeal {
 		return refused(CodeInUse, KindQueue, c.Vhost, c.Name)
 	}
-	switch {
-	case c.Expired:
+	if c.Expired {
 		s.noteExpired(q)
+	}
+	switch {
 	case c.Permanent:
 		s.noteDestroyed(q)
-	case c.Keep != nil && q.CanBeUndeleted() && s.keepsDeleted():
+	case s.mayKeep(q, c.Keep):
 		s.keepQueue(index, q, *c.Keep)
 	}
 	s.dropQueue(q)

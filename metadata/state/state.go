@@ -166,7 +166,7 @@ func (s *State) putExchange(x *Exchange, kind ChangeKind) {
 func (s *State) dropExchange(x *Exchange) {
 	largeDel(&s.exchanges, key(x.Vhost, x.Name))
 	s.changes = append(s.changes, Change{Kind: ExchangeDeleted, Vhost: x.Vhost, Exchange: x})
-	s.dropHoldingQueue(x)
+	s.dropHoldingQueues(x)
 	for _, b := range largeUnder(&s.bindings, key(x.Vhost, x.Name)) {
 		s.noteRemovedSubscription(b)
 		s.dropBinding(b)

@@ -61,12 +61,19 @@ func (s *State) deleteVhost(index uint64, c *DeleteVhost) Result {
 	// nodes that are away delete their copies of the queues when they return, instead of quarantining them.
 	var tombstone *Tombstone
 	if c.Keep != nil && !c.Permanent && s.keepsDeleted() {
-		tombstone = s.keepVhost(index, v, *c.Keep)
+		tombstone = s.keepVhost(index, v, c)
 	}
 	for _, t := range s.tombstonesIn(c.Name) { // those of queues deleted earlier; keepVhost has taken them over if it ran
 		s.endTombstone(t, c.Permanent)
 	}
-	for _, q := range s.VhostQueues(c.Name) {
+	queues := s.VhostQueues(c.Name)
+	for _, q := range queues {
+		// A holding queue would get a tombstone of its own if it went with its auto-delete exchange.
+		if _, holds := q.HoldingExchange(); holds && s.keepsAutomaticDeletions() {
+			s.dropQueue(q)
+		}
+	}
+	for _, q := range queues {
 		if c.Permanent {
 			s.noteDestroyed(q)
 		}
@@ -181,7 +188,7 @@ func redeclareExchange(x *Exchange, c *DeclareExchange) Result {
 	return r
 }
 
-func (s *State) deleteExchange(c *DeleteExchange) Result {
+func (s *State) deleteExchange(index uint64, c *DeleteExchange) Result {
 	if _, ok := largeGet(&s.vhosts, c.Vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Vhost)
 	}
@@ -195,6 +202,7 @@ func (s *State) deleteExchange(c *DeleteExchange) Result {
 	if err := s.protectedExchangeRefusal(x); err != nil {
 		return Result{Err: err}
 	}
+	s.dropOwnQueue(index, x, c.Keep)
 	s.dropExchange(x)
 	return Result{}
 }

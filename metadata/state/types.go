@@ -1,6 +1,9 @@
 package state
 
-import "warren/metadata/policy"
+import (
+	"warren/metadata/base/clock"
+	"warren/metadata/policy"
+)
 
 // NodeStatus is a node's status as the cluster has recorded it.
 type NodeStatus uint8
@@ -346,6 +349,8 @@ type Queue struct {
 	// has last returned, so the two epochs are equal until the queue gets a master again.
 	Undeletions    uint64 `msgpack:"ud,omitempty"`
 	UndeletedEpoch uint64 `msgpack:"ue,omitempty"`
+	// SparedUntil (FeatureRelease9) is set if the queue was undeleted after it had expired. Until then it expires only if it is empty.
+	SparedUntil clock.Even `msgpack:"spu,omitempty"`
 
 	// Type is set only once FeatureQueueTypes is enabled; see DeclaredType. The fields below it are for quorum queues and streams, which
 	// confirm by majority.

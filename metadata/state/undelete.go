@@ -58,6 +58,7 @@ func (s *State) PreviewUndelete(c *UndeleteQueue) (*Queue, *Error) {
 		return nil, r.Err
 	}
 	q := t.Queue(c.Deleted.Queue).Queue.clone()
+	q.prepareRevival(t.Deletion, c.Name != q.Name)
 	q.Name, q.Arguments, q.EquivalenceArgs = c.Name, c.As.Arguments, c.As.EquivalenceArgs
 	q.setMatch(c.Match)
 	q.setEffective(s.effectiveOrNone(q.Vhost, q.match(), q.setMatch))
@@ -76,6 +77,7 @@ func (s *State) undeleteQueue(index uint64, c *UndeleteQueue) Result {
 		return r
 	}
 	s.takeOutOfTombstone(t, d.Queue.ID)
+	s.unlistExpired(d.Queue.ID)
 	if heir, exists := s.Queue(c.Vhost, d.Queue.Name); exists && heir.TakesBindingsOf(d.Queue) {
 		s.rebind(d.Bindings)
 	}
@@ -124,18 +126,22 @@ func (s *State) reviveDeleted(index uint64, q *Queue) Result {
 	return Result{Queue: q.ID, Created: true}
 }
 
+// IsBeingUndeleted reports whether the queue has returned from a tombstone, and has had no master since.
+func (q *Queue) IsBeingUndeleted() bool { return q.Undeletions > 0 && q.UndeletedEpoch == q.Epoch }
+
 // undeletedWithoutCopies reports whether the queue has had no master since its undeletion, and all its members have found their copies
 // empty. The nodes had then given the copies up, and the undeletion came before their DropKeptCopies.
 func (q *Queue) undeletedWithoutCopies() bool {
 	mayHaveMessages := func(m Member) bool { return m.JoinIndex != 0 && !slices.Contains(q.Empty, m.Node) }
-	return q.Undeletions > 0 && q.UndeletedEpoch == q.Epoch && !slices.ContainsFunc(q.Members, mayHaveMessages)
+	return q.IsBeingUndeleted() && !slices.ContainsFunc(q.Members, mayHaveMessages)
 }
 
 // declareAnew creates an empty queue with the declaration of q, under a new ID.
 func (s *State) declareAnew(index uint64, q *Queue) Result {
 	r := s.declareQueue(index, &DeclareQueue{
-		Vhost: q.Vhost, Name: q.Name, Durable: true, Arguments: q.Arguments, EquivalenceArgs: q.EquivalenceArgs, DefaultLocator: placement.MinMasters,
-		GroupSize: q.GroupSize, FormerDeclarations: q.FormerDeclarations, Match: q.match(), PolicyVersion: s.policyVersion(q.Vhost),
+		Vhost: q.Vhost, Name: q.Name, Durable: true, AutoDelete: q.AutoDelete, Arguments: q.Arguments, EquivalenceArgs: q.EquivalenceArgs,
+		DefaultLocator: placement.MinMasters,
+		GroupSize:      q.GroupSize, FormerDeclarations: q.FormerDeclarations, Match: q.match(), PolicyVersion: s.policyVersion(q.Vhost),
 	})
 	if r.Created {
 		s.lastQueue = r.Queue // the queues of a virtual host share one index; see newQueueID
@@ -157,7 +163,9 @@ func (s *State) undeleteVhost(index uint64, c *UndeleteVhost) Result {
 	s.restoreDefinitions(index, t.Definitions)
 	for _, d := range t.Queues {
 		largeDel(&s.tombstoneByQueue, d.Queue.ID)
-		if r := s.reviveDeleted(index, d.Queue.clone()); r.Err != nil {
+		q := d.Queue.clone()
+		q.prepareRevival(t.Deletion, false)
+		if r := s.reviveDeleted(index, q); r.Err != nil {
 			*s = *before.State()
 			return r
 		}

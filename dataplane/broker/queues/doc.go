@@ -6,9 +6,9 @@
 //   - messageadmin: operators' commands on messages: search, move, delete, import, and the salvage of quarantined messages.
 //   - queueadmin: operators' commands on queues, such as altering them, moving masters, rebalancing and synchronising.
 //   - harm: the judgement of how a change of a queue's arguments or policies would endanger its messages.
-//   - contents: what a queue contains, including the messages that may still return to it.
 //   - relay: the transport of publishes and deliveries between a client's node and the master's node.
 //   - queuehost: the masters and mirrors on this node, and the scheduler of their synchronisations.
+//   - contents: what a queue contains, including the messages that may still return to it.
 //   - copyaccess: the visitors of those copies: backups, restores, and the readers of streams and of MQTT's tables.
 //   - queueproxy: the stand-ins through which a channel publishes to and consumes from a queue on any node.
 //   - deadletter: the routing and delivery of dead letters and of delayed messages that are due.

@@ -10,8 +10,9 @@ import { View, to } from '../lib/view.js';
 
 /**
  * @typedef {{id: number, kind: string, vhost: string, name: string, of_deleted_vhost: boolean, deleted_at: string, deleted_by: string,
- *   kept_until: string, messages: number | null, copies: number | null, queues: number}} Deletion
- * @typedef {{name: string, renamed: boolean, stream: boolean, messages: number | null, down: string[], warnings: string[]}} Undeletion
+ *   cause: string, kept_until: string, messages: number | null, copies: number | null, queues: number}} Deletion
+ * @typedef {{name: string, renamed: boolean, stream: boolean, delayed_for: string, messages: number | null, transient: number | null,
+ *   absent_seconds: number, down: string[], warnings: string[]}} Undeletion
  * @typedef {{deleted: Deletion, undeleted: Undeletion}} Outcome
  */
 
@@ -57,14 +58,16 @@ const whileKept = (request) => request.catch((error) => {
 function outcome({ deleted: d, undeleted: u }) {
   const name = isVHost(d) ? link(to(['vhosts', u.name]), u.name) : link(to(['queues', d.vhost, u.name]), u.name);
   const messages = u.messages === null ? 'an unknown number of messages' : plural('message', u.messages);
-  const movable = u.renamed && !u.stream;
+  const movable = u.renamed && !u.stream && !u.delayed_for;
   const move = `warren messages move --vhost ${shell(d.vhost)} --to ${shell(d.name)} --yes ${u.name.startsWith('-') ? '-- ' : ''}${shell(u.name)}`;
   const whole = u.down.length === 0 && u.warnings.length === 0;
   return [
     notice(whole ? 'ok' : 'warn', name, ` is back with ${messages}.`,
-      whole && u.messages !== null && u.messages < (d.messages ?? 0) && ' The others were transient, have expired, or have been consumed since.',
+      whole && u.messages !== null && u.messages < (d.messages ?? 0) && ' The others have expired, or have been consumed since.',
+      (u.transient ?? 0) > 0 && ` ${plural('transient message', u.transient ?? 0)} could not return.`,
+      u.delayed_for ? ` They go to ${u.delayed_for} when they are due.` : ` For ${period(Math.ceil(u.absent_seconds))}, publishes could not reach it.`,
       u.down.length > 0 && ` ${plural('queue', u.down.length)} cannot serve yet: ${u.down.slice(0, 5).join(', ')}.`,
-      u.renamed && ` ${d.name} had been declared again, and has got the bindings.`,
+      u.renamed && !u.delayed_for && ` ${d.name} had been declared again, and has got the bindings.`,
       movable && ' Move the messages over on the queue’s Messages tab, or with this command.'),
     movable && panel(null, {}, inside(command(move))),
     u.warnings.map((warning) => notice('warn', warning)),
@@ -90,7 +93,7 @@ class Deleted extends View {
         { head: 'Name', cell: name, class: 'name' },
         { head: 'Messages', number: true, cell: (/** @type {Deletion} */ d) => known(d.messages) },
         { head: 'Copies', number: true, from: 's', cell: copies },
-        { head: 'Deleted', from: 'm', cell: (/** @type {Deletion} */ d) => [moment(d.deleted_at), h('small', { class: 'quiet block' }, `by ${d.deleted_by}`)] },
+        { head: 'Deleted', from: 'm', cell: (/** @type {Deletion} */ d) => [moment(d.deleted_at), h('small', { class: 'quiet block' }, `by ${d.deleted_by}${d.cause === 'requested' ? '' : `: ${d.cause.replace('_', ' ')}`}`)] },
         { head: 'Kept until', from: 'l', cell: (/** @type {Deletion} */ d) => moment(d.kept_until) },
         { head: '', tight: true, cell: (/** @type {Deletion} */ d) => [button('Undelete', () => this.undelete(d), 'plain'), button('Destroy', () => this.destroy(d), 'plain danger')] },
       ], items, { key: (/** @type {Deletion} */ d) => `${d.id}\n${d.name}`, label: 'Deleted queues and virtual hosts' })),

@@ -31,10 +31,22 @@ type Deletion struct {
 }
 
 // mayBeMistake reports whether the deleted queue should be kept for a while, so that an operator can undelete it. Applications delete their
-// empty queues as a matter of routine, and the broker deletes only what it no longer needs.
+// empty queues as a matter of routine.
 func (d Deletion) mayBeMistake(count removals.Count) bool {
 	routine := d.byApplication && count == removals.Count{}
-	return !d.Permanent && !routine && d.By != removals.Broker
+	return !d.Permanent && !routine
+}
+
+// keep returns the description with which the deletion of q is kept, or nil. It asks the queue's master, which has been prepared for the
+// deletion, how many of the counted messages are transient.
+func (s *Service) keep(ctx context.Context, q *state.Queue, removal *removals.Removal) *state.Deletion {
+	if s.cfg.DeletionRecord == nil || !q.CanBeUndeleted() {
+		return nil
+	}
+	if removal.Messages > 0 {
+		removal.Transient = s.cfg.Count(ctx, []*state.Queue{q}).Transient
+	}
+	return s.cfg.DeletionRecord(q, removal)
 }
 
 // actor names the session's user for the record of a removal.
@@ -107,8 +119,11 @@ func (s *Service) deleteQueue(ctx context.Context, c *queueproxy.Channel, q *sta
 			"queue '%s' in vhost '%s' is down: cannot check whether it is empty", q.Name, q.Vhost)
 	}
 	end, removal := state.DeleteQueue{Owner: d.owner, Permanent: d.Permanent}, queueDeletion(q, d.By, countOf(q, held, prepared))
-	if s.cfg.DeletionRecord != nil && q.CanBeUndeleted() && d.mayBeMistake(removal.Count) {
-		end.Keep = s.cfg.DeletionRecord(&removal)
+	if d.By == removals.Broker { // of the broker's own clients, only shovels and federation links delete queues
+		removal.Cause = state.CauseJobRemoved
+	}
+	if d.mayBeMistake(removal.Count) {
+		end.Keep = s.keep(ctx, q, &removal)
 	}
 	err = s.proposeDeletion(ctx, c, q, end, prepared)
 	s.cfg.Removals.RecordOutcome(removal, err)
@@ -124,11 +139,11 @@ func (s *Service) DeleteExpired(ctx context.Context, q *state.Queue) (messages u
 	if err != nil {
 		return 0, err
 	}
-	err = s.proposeDeletion(ctx, c, q, state.DeleteQueue{Expired: true}, true)
+	removal := queueDeletion(q, removals.Broker, countOf(q, held, true))
+	removal.Kind, removal.Cause = removals.QueueExpired, state.CauseExpired
+	err = s.proposeDeletion(ctx, c, q, state.DeleteQueue{Expired: true, Keep: s.keep(ctx, q, &removal)}, true)
 	if err == nil {
-		s.cfg.Removals.Record(removals.Removal{
-			Kind: removals.QueueExpired, VHost: q.Vhost, Queue: q.Name, By: removals.Broker, Count: countOf(q, held, true),
-		})
+		s.cfg.Removals.Record(removal)
 	}
 	return held.Ready, deletionRefusal(err)
 }
@@ -158,13 +173,18 @@ func deletionRefusal(err error) error {
 func (s *Session) DiscardQueue(ctx context.Context, q *state.Queue) error {
 	cfg := &s.service.cfg
 	removal := queueDeletion(q, s.actor(), cfg.Count(ctx, []*state.Queue{q}))
-	removal.Detail = "its MQTT session has ended"
-	_, err := cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Expired: true})
+	removal.Cause, removal.Detail = state.CauseSession, "its MQTT session has ended"
+	end := &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Expired: true}
+	if cfg.DeletionRecord != nil {
+		end.Keep = cfg.DeletionRecord(q, &removal)
+	}
+	_, err := cfg.Node.Propose(ctx, end)
 	cfg.Removals.RecordOutcome(removal, err)
 	return deletionRefusal(err)
 }
 
-// deleteExchange deletes an exchange. The messages in the own queue of a delayed or history exchange go with the exchange, and are recorded.
+// deleteExchange deletes an exchange. The messages in the own queue of a delayed or history exchange go with the exchange, and are
+// recorded and kept.
 func (c *topology) deleteExchange(ctx context.Context, cmd *state.DeleteExchange) error {
 	s := c.service
 	var own *state.Queue
@@ -181,12 +201,13 @@ func (c *topology) deleteExchange(ctx context.Context, cmd *state.DeleteExchange
 	counting, cancel := context.WithTimeout(ctx, ownQueueWait)
 	held, uncounted := c.queues.PrepareDelete(counting, at, false, false)
 	cancel()
+	removal := queueDeletion(own, c.sess.actor(), countOf(own, held, uncounted == nil))
+	removal.Cause, removal.Detail = state.CauseExchange, "its exchange was deleted"
+	cmd.Keep = s.keep(ctx, own, &removal)
 	_, err := c.propose(ctx, cmd)
 	if err != nil && uncounted == nil {
 		c.queues.AbortDelete(at)
 	}
-	removal := queueDeletion(own, c.sess.actor(), countOf(own, held, uncounted == nil))
-	removal.Detail = "its exchange was deleted"
 	s.cfg.Removals.RecordOutcome(removal, err)
 	return err
 }

@@ -68,8 +68,8 @@ type Config struct {
 	ReadStream func(ctx context.Context, q *state.Queue, start stream.Start, filter *stream.Filter) (StreamReader, error)
 	// Removals records purges and deletions. It may be nil.
 	Removals *removals.Recorder
-	// DeletionRecord returns the description with which a queue's deletion is kept, or nil if deletions are not kept. It may be nil.
-	DeletionRecord func(*removals.Removal) *state.Deletion
+	// DeletionRecord returns the description with which a queue's deletion is kept, or nil if it is not kept. It may be nil.
+	DeletionRecord func(*state.Queue, *removals.Removal) *state.Deletion
 	// Count asks the masters of queues how many messages they hold, and waits only briefly.
 	Count func(context.Context, []*state.Queue) removals.Count
 	// MayHoldMessages returns false if a queue is known to be empty without asking its master. If it is nil, no master is asked.

@@ -40,9 +40,9 @@ func purge(user, queue string, messages uint64) Removal {
 
 func TestUnknownCountIsNeverZero(t *testing.T) {
 	for count, want := range map[Count][2]string{
-		{3, false}: {"purged of 3 messages by user ada", `messages=3 by="user ada"`},
-		{3, true}:  {"purged of at least 3 messages", "messages=unknown at_least=3"},
-		{0, true}:  {"purged of an unknown number of messages", "messages=unknown by="},
+		{Messages: 3, Incomplete: false}: {"purged of 3 messages by user ada", `messages=3 by="user ada"`},
+		{Messages: 3, Incomplete: true}:  {"purged of at least 3 messages", "messages=unknown at_least=3"},
+		{Messages: 0, Incomplete: true}:  {"purged of an unknown number of messages", "messages=unknown by="},
 	} {
 		r, removal := newRig(), purge("ada", "q", 0)
 		removal.Count = count

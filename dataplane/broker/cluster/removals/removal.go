@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/dataplane/door"
+	"warren/metadata/state"
 )
 
 // Removal is a purge or a deletion of messages.
@@ -18,6 +19,8 @@ type Removal struct {
 	VHost string
 	Queue string // "" for VHostDeleted
 	By    Actor
+	// Cause is set if the broker deletes the queue by itself.
+	Cause state.DeletionCause
 	Count
 	// Unconfirmed means that the request was sent but not answered, so the messages may or may not be gone.
 	Unconfirmed bool
@@ -44,12 +47,20 @@ const (
 type Count struct {
 	Messages   uint64
 	Incomplete bool
+	// Transient is how many of the Messages are known not to be on disk, so that no undeletion brings them back.
+	Transient uint64
 }
 
 // Plus returns the sum of two counts.
 func (c Count) Plus(other Count) Count {
-	return Count{c.Messages + other.Messages, c.Incomplete || other.Incomplete}
+	return Count{c.Messages + other.Messages, c.Incomplete || other.Incomplete, c.Transient + other.Transient}
 }
+
+// Persistent returns how many of the counted messages an undeletion can bring back.
+func (c Count) Persistent() uint64 { return c.Messages - min(c.Transient, c.Messages) }
+
+// MayReturn reports whether an undeletion may bring any message back.
+func (c Count) MayReturn() bool { return c.Incomplete || c.Persistent() > 0 }
 
 // words describes the count for a sentence. An incomplete count never reads as zero.
 func (c Count) words() string {

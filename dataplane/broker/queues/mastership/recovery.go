@@ -105,13 +105,17 @@ func (r *Recovery) yieldsTo(node string, theirs mirror.History) bool {
 }
 
 // AwaitsMaster reports whether a candidate that has heard no rival waits for the last master. It does so if that master vouches
-// for the queue, unless the master is away and the members that are up can confirm messages without it.
+// for the queue, unless the master is away and the members that are up can confirm messages without it. Nor does an undeleted queue wait
+// for a master that is away: its copies were closed in order, so none has lost writes in a crash.
 func (r *Recovery) AwaitsMaster() bool {
 	q := r.Queue
 	if q.Master == r.Self || !q.Vouches(q.Master) || q.IsUnwritten(q.Master) { // a master that came back with an empty disk does not count
 		return false
 	}
 	master, _ := q.Member(q.Master)
+	if master.State == state.MemberAway && q.IsBeingUndeleted() {
+		return false
+	}
 	// A copy in the reserve is not synchronised, but holds every message that was confirmed.
 	confirmsWithout := (q.Type.ByMajority() || q.InReserve(r.Self)) && q.MembersUp() >= q.MinCopies()
 	return master.State != state.MemberAway || !confirmsWithout

@@ -58,3 +58,20 @@ func TestWhoContinuesFromDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestUndeletedQueueWaitsOnlyForAMasterThatIsUp(t *testing.T) {
+	for master, waits := range map[state.MemberState]bool{state.MemberAway: false, state.MemberJoining: true} {
+		q := &state.Queue{
+			Epoch: 3, Master: "a", Status: state.QueueDown, Undeletions: 1, UndeletedEpoch: 3,
+			Members:          []state.Member{{Node: "a", State: master}, {Node: "b", State: state.MemberJoining}},
+			LastSynchronised: []state.NodeIncarnation{{Node: "a"}, {Node: "b"}},
+		}
+		r := Recovery{Queue: q, Self: "b"}
+		if r.AwaitsMaster() != waits {
+			t.Errorf("with the master in state %v, the mirror waits: %t", master, !waits)
+		}
+		if q.Epoch++; !r.AwaitsMaster() {
+			t.Error("the mirror does not wait in a later outage")
+		}
+	}
+}

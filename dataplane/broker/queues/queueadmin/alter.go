@@ -21,8 +21,6 @@ import (
 // go on using, until an alteration with Finish removes them. Package harm judges from the gathered facts what a change would lose.
 
 const (
-	// alterAttempts is how often an alteration is planned if the queue or a policy changes before it is committed.
-	alterAttempts = 3
 	// applyTimeout is how long a master may take to serve by a new declaration. A handover waits up to 30 seconds for its receipts.
 	applyTimeout = 40 * time.Second
 	// figuresPatience is how long a plan waits for a master that has no figures because it is moving.
@@ -59,24 +57,20 @@ func (m *Masters) PlanAlterations(ctx context.Context, queues []*state.Queue, a 
 }
 
 // Alter changes a queue's declaration unless the plan has refusals. It returns when the queue's master serves by the new declaration.
-func (m *Masters) Alter(ctx context.Context, q *state.Queue, a Alteration) (info.AlterationPlan, error) {
-	for attempt := 1; ; attempt++ {
+func (m *Masters) Alter(ctx context.Context, q *state.Queue, a Alteration) (plan info.AlterationPlan, err error) {
+	var committed state.Result
+	err = m.RepeatWhileOutdated(ctx, func() (err error) {
 		d := m.planAlterations(ctx, []*state.Queue{q}, a)[0]
-		if len(d.plan.Refusals) > 0 || !d.plan.Changes {
-			return d.plan, nil
+		plan = d.plan
+		if len(plan.Refusals) == 0 && plan.Changes {
+			committed, err = m.metadata.Propose(ctx, d.cmd)
 		}
-		result, err := m.metadata.Propose(ctx, d.cmd)
-		if errors.Is(err, state.ErrInUse) && attempt < alterAttempts { // the queue or a policy has changed since the plan
-			if err := m.metadata.CatchUp(ctx); err != nil {
-				return d.plan, err
-			}
-			continue
-		}
-		if err != nil || a.Finish {
-			return d.plan, err
-		}
-		return d.plan, m.awaitAltered(ctx, q, result.Index)
+		return err
+	})
+	if err != nil || a.Finish || len(plan.Refusals) > 0 || !plan.Changes {
+		return plan, err
 	}
+	return plan, m.awaitAltered(ctx, q, committed.Index)
 }
 
 // planAlterations drafts the alteration of each queue, and judges the drafts together, since the queues may share a dead letter queue.
@@ -84,7 +78,13 @@ func (m *Masters) planAlterations(ctx context.Context, queues []*state.Queue, a 
 	var changing []*draft
 	var alterations []*harm.Alteration
 	for _, q := range queues {
-		d := m.draftAlteration(ctx, m.latest(q), a)
+		var d *draft
+		if err := m.RepeatWhileOutdated(ctx, func() (err error) {
+			d, err = m.draftAlteration(ctx, m.latest(q), a)
+			return err
+		}); err != nil {
+			d.cmd, d.plan.Refusals = nil, append(d.plan.Refusals, reasonOf(err))
+		}
 		drafts = append(drafts, d)
 		if d.redeclares() {
 			changing, alterations = append(changing, d), append(alterations, &d.facts)
@@ -98,8 +98,9 @@ func (m *Masters) planAlterations(ctx context.Context, queues []*state.Queue, a 
 	return drafts
 }
 
-// draftAlteration works out a queue's new declaration, and gathers the facts that concern this queue alone.
-func (m *Masters) draftAlteration(ctx context.Context, q *state.Queue, a Alteration) *draft {
+// draftAlteration works out a queue's new declaration, and gathers the facts that concern this queue alone. It returns a
+// draft also with an error.
+func (m *Masters) draftAlteration(ctx context.Context, q *state.Queue, a Alteration) (*draft, error) {
 	d := &draft{
 		plan:  info.AlterationPlan{Queue: q.Name, Protected: q.Protected, Settings: []info.SettingChange{}, Refusals: []string{}, Warnings: []string{}},
 		cmd:   &state.AlterQueue{Queue: q.ID, Vhost: q.Vhost, Name: q.Name, SeenAltered: q.Altered},
@@ -113,8 +114,7 @@ func (m *Masters) draftAlteration(ctx context.Context, q *state.Queue, a Alterat
 		d.facts.Figures, err = m.awaitFigures(ctx, q)
 	}
 	if err != nil {
-		d.cmd, d.plan.Refusals = nil, append(d.plan.Refusals, reasonOf(err))
-		return d
+		return d, err
 	}
 	d.plan.Changes, d.plan.FormerDeclarations = d.redeclares() || len(d.cmd.FormerDeclarations) != len(q.FormerDeclarations), len(d.cmd.FormerDeclarations)
 	d.plan.Settings, d.plan.Warnings = d.facts.Settings(), append(d.plan.Warnings, a.UnknownKeys(q)...)
@@ -122,7 +122,7 @@ func (m *Masters) draftAlteration(ctx context.Context, q *state.Queue, a Alterat
 	if exchange, ok := args["x-dead-letter-exchange"].(string); ok {
 		d.plan.DeadLetterExchange = &exchange
 	}
-	return d
+	return d, nil
 }
 
 // reasonOf returns the cause of a refusal without the queue's name, which the plan has already.

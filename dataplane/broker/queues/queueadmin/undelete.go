@@ -42,7 +42,7 @@ type QueueUndeletion struct {
 // messages. It changes nothing. A refusal is a *state.Error.
 func (m *Masters) PlanUndeletion(ctx context.Context, t *state.Tombstone, d *state.DeletedQueue) (plan QueueUndeletion, err error) {
 	q := d.Queue
-	if state.IsHoldingQueue(q.Name) {
+	if state.IsHoldingQueue(q.Name) && t.Definitions != nil {
 		return plan, cannotUndelete(q, "it is the broker's own queue, and returns only with its virtual host")
 	}
 	cmd := &state.UndeleteQueue{Deleted: state.KeptCopy{Tombstone: t.ID, Queue: q.ID}, Vhost: q.Vhost, As: q.Declaration()}
@@ -51,11 +51,15 @@ func (m *Masters) PlanUndeletion(ctx context.Context, t *state.Tombstone, d *sta
 		if v, exists := s.Vhost(q.Vhost); exists {
 			cmd.Name, cmd.SeenPolicies, matching = freeName(s, q), v.PolicyVersion, state.BeginPreparation(cmd, s)
 		}
+		err = obstacleToRelease(s, q)
 	})
 	if matching == nil {
 		return plan, cannotUndelete(q, "its virtual host is deleted; undelete the virtual host, or add one of that name")
 	}
-	if cmd.Name != q.Name {
+	if err != nil {
+		return plan, err
+	}
+	if _, delays := delayedFor(q); cmd.Name != q.Name && !delays {
 		if cmd.As, err = declare.Renamed(q); err != nil {
 			return plan, err
 		}
@@ -77,14 +81,40 @@ func (m *Masters) PlanUndeletion(ctx context.Context, t *state.Tombstone, d *sta
 	return plan, nil
 }
 
+// delayedFor returns the delayed exchange whose messages wait in q. ok is false for any other queue.
+func delayedFor(q *state.Queue) (exchange string, ok bool) {
+	exchange, ok = q.HoldingExchange()
+	if !ok || state.IsHistoryQueue(q.Name) {
+		return "", false
+	}
+	return exchange, true
+}
+
+// obstacleToRelease refuses to undelete delayed messages that would be dropped when they are due, because their exchange leads nowhere.
+func obstacleToRelease(s *state.State, q *state.Queue) error {
+	name, delays := delayedFor(q)
+	if !delays {
+		return nil
+	}
+	if x, exists := s.Exchange(q.Vhost, name); exists && x.Type == state.DelayedExchange && len(s.BindingsFrom(q.Vhost, name)) > 0 {
+		return nil
+	}
+	return cannotUndelete(q, fmt.Sprintf("its messages wait for the delayed exchange '%s', and would be dropped when they are due; "+
+		"declare that exchange and its bindings again first", name))
+}
+
 func cannotUndelete(q *state.Queue, why string) error {
 	return &state.Error{Code: state.CodeInvalid, Kind: state.KindDeletedQueue, Vhost: q.Vhost, Name: q.Name, Detail: why}
 }
 
 // freeName returns the deleted queue's own name if no queue has it, and otherwise the first free one of NAME.undeleted, NAME.undeleted.2
-// and so on.
+// and so on. The queue of a history exchange returns as an ordinary queue, so its name loses the reserved prefix.
 func freeName(s *state.State, q *state.Queue) string {
-	name := q.Name
+	base := q.Name
+	if state.IsHistoryQueue(base) {
+		base = strings.TrimPrefix(base, "amq.")
+	}
+	name := base
 	for attempt := 1; ; attempt++ {
 		if _, taken := s.Queue(q.Vhost, name); !taken {
 			return name
@@ -93,9 +123,9 @@ func freeName(s *state.State, q *state.Queue) string {
 		if attempt > 1 {
 			suffix = fmt.Sprintf("%s.%d", undeletedSuffix, attempt)
 		}
-		name = q.Name + suffix
+		name = base + suffix
 		if len(name) > bounds.MaxShortName {
-			name = strings.ToValidUTF8(q.Name[:bounds.MaxShortName-len(suffix)], "") + suffix
+			name = strings.ToValidUTF8(base[:bounds.MaxShortName-len(suffix)], "") + suffix
 		}
 	}
 }
@@ -119,9 +149,18 @@ func (m *Masters) UndeleteQueue(ctx context.Context, plan QueueUndeletion) (info
 	out := m.reportUndeletion(ctx, []*state.DeletedQueue{d}, func(*state.DeletedQueue) string { return plan.After.Name })
 	out.Name, out.Renamed = plan.After.Name, plan.After.Name != d.Queue.Name
 	out.Stream = d.Queue.Type == state.Stream
+	out.DelayedFor, _ = delayedFor(plan.After)
+	out.Renamed = out.Renamed && !state.IsHistoryQueue(d.Queue.Name) // no queue has taken its name
 	if expires := declare.SettingsFromRecord(plan.After).Expires; expires.Set {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("queue '%s' expires with its messages after %v without use",
-			out.Name, time.Duration(expires.Value)*time.Millisecond))
+		text := "queue '%s' expires with its messages after %v without use"
+		if plan.After.SparedUntil != 0 {
+			text = "queue '%s' expires again after %v without use, once it is empty or the time for undeleting it is over"
+		}
+		out.Warnings = append(out.Warnings, fmt.Sprintf(text, out.Name, time.Duration(expires.Value)*time.Millisecond))
+	}
+	if state.IsBuffer(out.Name) && !out.Renamed && out.Bindings > 0 {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("queue '%s' is bound again, and grows until you set its shovel or federation link again, "+
+			"or delete the queue", out.Name))
 	}
 	return out, nil
 }

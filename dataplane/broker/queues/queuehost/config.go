@@ -108,6 +108,8 @@ type Config struct {
 	Event func(name string, fields ...any)
 	// Removals records the messages that go with an auto-delete queue, or that a restore replaces. It may be nil.
 	Removals *removals.Recorder
+	// DeletionRecord returns the description with which the broker's deletion of a queue is kept, or nil if it is not kept.
+	DeletionRecord func(*state.Queue, *removals.Removal) *state.Deletion
 	// ReplaceLeader forces a new election if the given node, which has stopped responding, leads the metadata. If it is nil, silent or slow
 	// mirrors are never dropped from their rings.
 	ReplaceLeader func(node string)

@@ -57,7 +57,7 @@ type Host struct {
 	up     []protocol.NodeID // the nodes that are up; the slice is replaced, never modified
 	holds  protected.Set
 
-	kept       map[backingqueue.ID]uint64 // the tombstone of each deleted queue of which this node keeps a copy
+	kept       map[backingqueue.ID]keptAs // the deleted queues of which this node keeps a copy
 	unreported []state.KeptCopy           // the kept copies that this node has lost, until the metadata know that
 }
 
@@ -75,7 +75,7 @@ func New(ctx context.Context, cfg Config) *Host {
 	h.clearanceWaits.host, h.clearanceWaits.asked = h, map[string]*leaseExpiryQuery{}
 	h.backgroundProposals.Group, h.backgroundProposals.Limit = &h.tasks, backgroundProposalsAtOnce
 	h.closings.Group, h.closings.Limit = &h.tasks, closedAtOnce
-	h.kept = map[backingqueue.ID]uint64{}
+	h.kept = map[backingqueue.ID]keptAs{}
 	h.grants = newGrants(&h.cfg)
 	h.wakeTimers = tasks.NewSchedule(cfg.Clock.Time, func(c *queueCopy) { c.post(evWake{}) })
 	h.tasks.Go(func() { h.wakeTimers.Run(ctx) })

@@ -76,7 +76,7 @@ func TestFiguresAndRemovalCountMessagesInEveryState(t *testing.T) {
 			stats := c.store.Stats()
 			wantEqual(t, "memory", int64(f.Memory), stats.IndexBytes+stats.BytesRAM)
 			wantEqual(t, "footprint", int64(f.Footprint), stats.Stored+10*messageCharge)
-			wantEqual(t, "messages that a deletion removes", c.removal("").Count.Messages, 10)
+			wantEqual(t, "messages that a deletion removes", c.removal("", "").Count.Messages, 10)
 			wantEqual(t, "it may hold messages", a.host.MayHoldMessages(c.q), true)
 		})
 	})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
@@ -14,6 +15,12 @@ import (
 
 // keptCheckPause is the time between two checks for copies that the store has given up, and for tombstones whose time is over.
 const keptCheckPause = time.Second
+
+// keptAs names the tombstone of a kept copy, and says whether the broker has deleted the queue by itself.
+type keptAs struct {
+	tombstone uint64
+	byBroker  bool
+}
 
 // QueueKept closes this node's copy of a queue that was deleted into a tombstone. The copy of a node that the tombstone does not list is
 // deleted.
@@ -25,7 +32,7 @@ func (h *Host) QueueKept(t *state.Tombstone, queue uint64) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.kept[id] = t.ID
+	h.kept[id] = keptAs{t.ID, t.Deletion.ByBroker()}
 	if c := h.copies[id]; c != nil {
 		c.newest, c.closedAsKept = nil, true
 		c.post(evKept{})
@@ -58,7 +65,7 @@ func (h *Host) unkeep(id backingqueue.ID) {
 // settleClosed hands the closed copy of a deleted queue to the store: as a kept queue while it has a tombstone, and otherwise for
 // deletion. The caller holds mu.
 func (h *Host) settleClosed(id backingqueue.ID) {
-	tombstone, kept := h.kept[id]
+	as, kept := h.kept[id]
 	switch {
 	case h.ended: // the next incarnation finds the copy on disk
 	case !kept:
@@ -66,8 +73,8 @@ func (h *Host) settleClosed(id backingqueue.ID) {
 		if err := h.cfg.Store.Discard(id); err != nil {
 			h.cfg.Log.Error("could not delete the kept copy of a deleted queue", "queue", id, "error", err)
 		}
-	case !h.cfg.Store.Keep(id, tombstone, false):
-		h.unreported = append(h.unreported, state.KeptCopy{Tombstone: tombstone, Queue: uint64(id)})
+	case !h.cfg.Store.Keep(id, as.tombstone, as.byBroker):
+		h.unreported = append(h.unreported, state.KeptCopy{Tombstone: as.tombstone, Queue: uint64(id)})
 	}
 }
 
@@ -80,6 +87,7 @@ func (c *queueCopy) keep() {
 		c.host.forget(c)
 		return
 	}
+	c.recordEndWithExchange()
 	c.store.NoteDeletion()
 	c.replica.End()
 	c.release()
@@ -139,16 +147,23 @@ func (h *Host) reportLostKept(ctx context.Context) {
 	}
 }
 
-// forgetOverdue ends the tombstones whose time is over. After a failure, the next call tries again.
+// forgetOverdue ends the tombstones whose time is over, and dates those that have no time yet. After a failure, the next call tries again.
 func (h *Host) forgetOverdue(ctx context.Context) {
 	now, overdue := h.cfg.Clock.Time(), &state.ForgetDeleted{}
+	var undated []*state.Tombstone
 	h.cfg.Metadata.View(func(s *state.State) {
 		for _, t := range s.Tombstones() {
-			if t.Deletion.Until <= now {
+			if t.Deletion.IsUndated() {
+				undated = append(undated, t)
+			} else if t.Deletion.Until <= now {
 				overdue.Tombstones = append(overdue.Tombstones, t.ID)
 			}
 		}
 	})
+	for _, t := range undated {
+		uncounted := removals.Removal{By: removals.Broker, Cause: t.Deletion.Cause, Count: removals.Count{Incomplete: true}}
+		h.describeDeletion(&state.DescribeDeletion{Tombstone: t.ID, Keep: h.cfg.DeletionRecord(t.Queues[0].Queue, &uncounted)})
+	}
 	if len(overdue.Tombstones) == 0 {
 		return
 	}

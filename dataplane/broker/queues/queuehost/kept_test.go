@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/door"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
@@ -17,6 +18,14 @@ import (
 // keep deletes the queue q into a tombstone that lasts an hour.
 func (w *world) keep() {
 	w.Must(&state.DeleteQueue{Vhost: "/", Name: "q", Keep: &state.Deletion{Until: clock.Exact(time.Now().Add(time.Hour)).Even}})
+}
+
+// keepForAnHour is the Config.DeletionRecord of the tests.
+func keepForAnHour(_ *state.Queue, r *removals.Removal) *state.Deletion {
+	if !r.MayReturn() {
+		return nil
+	}
+	return &state.Deletion{Cause: r.Cause, Until: clock.Exact(time.Now().Add(time.Hour)).Even, Messages: r.Persistent(), Counted: !r.Incomplete}
 }
 
 func (w *world) tombstone(id backingqueue.ID) (t *state.Tombstone) {
@@ -204,6 +213,38 @@ func TestDeadLetterInFlightStaysInTheKeptQueueOfADeletedVhost(t *testing.T) {
 		w.must(err)
 		if left := kept.Stats().Messages; left != 1 {
 			t.Errorf("the kept copy has %d messages", left)
+		}
+	})
+}
+
+func TestAutoDeleteQueueIsKeptWithItsMessages(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		w.SetPolicy("^q$", mirrored)
+		q := backingqueue.ID(w.Must(&state.DeclareQueue{Vhost: "/", Name: "q", Durable: true, AutoDelete: true, Node: a.id.Name}).Queue)
+		w.synced(q, 3)
+		w.store(a, q, "1")
+		a.consume(q, origin.Consume{Tag: "t"})
+		w.until("the metadata know of the consumer", func() bool { return w.record(q).HadConsumers })
+		w.kill(a)
+		w.until("the queue is gone", func() bool { return w.record(q) == nil })
+		if kept := w.tombstone(q); kept == nil || kept.Deletion.Cause != state.CauseAutoDelete || kept.Deletion.Messages != 1 {
+			t.Fatalf("the tombstone is %+v", kept)
+		}
+		w.undelete(q)
+		w.synced(q, 2)
+		w.wantBodies(q, "1")
+	})
+}
+
+func TestLeaderDatesADeletionThatNoMasterHasDescribed(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		q := w.withTwoMessages()
+		w.Must(&state.DeleteQueue{Vhost: "/", Name: "q", Keep: &state.Deletion{Cause: state.CauseExchange}})
+		w.nodes[0].set(func(n *node) { n.leader = true })
+		time.Sleep(time.Minute)
+		if kept := w.tombstone(q); kept == nil || kept.Deletion.IsUndated() || kept.Deletion.Counted {
+			t.Errorf("the tombstone is %+v", kept)
 		}
 	})
 }

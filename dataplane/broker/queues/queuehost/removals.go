@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"warren/dataplane/broker/cluster/removals"
+	"warren/dataplane/broker/queues/contents"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
@@ -18,18 +19,23 @@ func (h *Host) MayHoldMessages(q *state.Queue) bool {
 }
 
 // removal describes the deletion of this master's queue by the broker, with the messages that the queue holds now.
-func (c *queueCopy) removal(reason string) removals.Removal {
+func (c *queueCopy) removal(cause state.DeletionCause, reason string) removals.Removal {
 	n := c.process.Counters()
+	count := removals.Count{
+		Messages: uint64(n.Ready + n.Delayed + n.Unacked + n.DeadLetters), Incomplete: contents.SourcesOf(c.q, nil).ExpectMessages(),
+	}
+	if count.Messages > 0 {
+		count.Transient = count.Messages - min(uint64(c.store.Stats().Persistent), count.Messages)
+	}
 	return removals.Removal{
-		Kind: removals.QueueDeleted, VHost: c.q.Vhost, Queue: c.q.Name, By: removals.Broker, Detail: reason,
-		Count: removals.Count{Messages: uint64(n.Ready + n.Delayed + n.Unacked + n.DeadLetters)},
+		Kind: removals.QueueDeleted, VHost: c.q.Vhost, Queue: c.q.Name, By: removals.Broker, Cause: cause, Detail: reason, Count: count,
 	}
 }
 
 // autoDelete deletes an auto-delete queue that has lost its last consumer.
 func (c *queueCopy) autoDelete() {
-	end := &state.DeleteQueue{Vhost: c.q.Vhost, Name: c.q.Name, ID: c.q.ID, Expired: true}
-	removal := c.removal("it is auto-delete, and its last consumer has gone")
+	removal := c.removal(state.CauseAutoDelete, "it is auto-delete, and its last consumer has gone")
+	end := &state.DeleteQueue{Vhost: c.q.Vhost, Name: c.q.Name, ID: c.q.ID, Expired: true, Keep: c.host.cfg.DeletionRecord(c.q, &removal)}
 	c.proposeInBackground("delete an auto-delete queue", func(ctx context.Context) error {
 		err := c.host.propose(ctx, end)
 		if err == nil {
@@ -42,16 +48,35 @@ func (c *queueCopy) autoDelete() {
 	})
 }
 
-// recordEndWithExchange records the messages that are lost when an auto-delete exchange takes its own queue with it. A delayed or history
+// recordEndWithExchange counts the messages that go when an auto-delete exchange takes its own queue with it. A delayed or history
 // exchange keeps its messages in such a queue. Two other deletions are recorded by whoever asks for them, and are skipped here: that of the
 // exchange by a client, which first freezes the queue to count its messages, and that of the whole virtual host.
 func (c *queueCopy) recordEndWithExchange() {
 	if !state.IsHoldingQueue(c.q.Name) || !c.isActingMaster() || c.process.IsFrozen() {
 		return
 	}
-	vhostRemains := false
-	c.host.cfg.Metadata.View(func(s *state.State) { _, vhostRemains = s.Vhost(c.q.Vhost) })
-	if vhostRemains {
-		c.host.cfg.Removals.Record(c.removal("its exchange was deleted"))
+	h, vhostRemains := c.host, false
+	var tombstone *state.Tombstone
+	h.cfg.Metadata.View(func(s *state.State) {
+		_, vhostRemains = s.Vhost(c.q.Vhost)
+		tombstone, _ = s.TombstoneOf(c.q.ID)
+	})
+	if !vhostRemains {
+		return
+	}
+	removal := c.removal(state.CauseExchange, "its exchange was deleted")
+	if tombstone != nil {
+		cmd := &state.DescribeDeletion{Tombstone: tombstone.ID, Keep: h.cfg.DeletionRecord(c.q, &removal)}
+		h.tasks.Go(func() { h.describeDeletion(cmd) })
+	}
+	h.cfg.Removals.Record(removal)
+}
+
+// describeDeletion proposes the command once. If that fails, the leader dates the deletion, and its count stays unknown.
+func (h *Host) describeDeletion(cmd *state.DescribeDeletion) {
+	ctx, cancel := context.WithTimeout(h.ctx, proposeTimeout)
+	defer cancel()
+	if err := h.propose(ctx, cmd); err != nil && h.ctx.Err() == nil {
+		h.cfg.Log.Warn("could not record the time and the count of an exchange's deleted queue", "error", err)
 	}
 }

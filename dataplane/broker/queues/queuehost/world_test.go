@@ -203,7 +203,7 @@ func (w *world) newNode(id protocol.NodeID, disk *disk) *node {
 		Self: n.id, Log: log, Store: n.store, Rings: n.rings, Metadata: metadata{w, n}, Leases: n, Clock: clock.Standalone(time.Now), Peers: mutable{links, n}, Clients: n,
 		IsStopping: func(string, uint64) bool { return false }, Fail: func(err error) { n.fails <- err },
 		QueueLimits: queue.Limits{ConsumerCount: 100, ConsumerBytes: 1 << 20}, Lease: time.Second, RecoveryWait: time.Minute, ReplaceAfter: time.Minute,
-		SyncBatch: 100,
+		SyncBatch: 100, DeletionRecord: keepForAnHour,
 	}
 	for _, change := range w.configure {
 		change(&cfg)

@@ -19,7 +19,7 @@ type place struct {
 // may be lost, even if somebody saw it.
 func (t *Topology) Missing(events []Event) (missing []string) {
 	done, confirmed := map[place]bool{}, map[Message]bool{}
-	acked := map[place]bool{}
+	acked, repeatable := map[place]bool{}, t.repeatable(events)
 	last, published := map[place]int{}, map[Message]int{}
 	healed, lost := 0, map[string]int{} // the last events of these kinds; lost by the queue of the consumer
 	for i, e := range events {
@@ -58,7 +58,7 @@ func (t *Topology) Missing(events []Event) (missing []string) {
 			if !confirmed[e.Message] || lostConsumer.allows(last[place{e.Queue, e.Message}] != i) {
 				continue
 			}
-			if returnedTwice.allows(t.queue(e.Queue).Regains && acked[place{e.Queue, e.Message}]) { // the other delivery was acknowledged
+			if at := (place{e.Queue, e.Message}); repeatable[at] && acked[at] { // the other delivery was acknowledged
 				continue
 			}
 			for _, q := range t.queue(e.Queue).Letters {
@@ -67,6 +67,21 @@ func (t *Topology) Missing(events []Event) (missing []string) {
 		}
 	}
 	return append(missing, unpaid(events)...)
+}
+
+// repeatable returns the messages that a queue may deliver again although a connected consumer holds or has settled them: those that have
+// come back from quarantine, and all messages of a queue that Reverts. The clients of STOMP and AMQP 1.0 do not read the header x-salvaged.
+func (t *Topology) repeatable(events []Event) map[place]bool {
+	repeatable := map[place]bool{}
+	for _, e := range events {
+		if e.Kind != Delivered {
+			continue
+		}
+		if q := t.queue(e.Queue); q.Reverts || returnedTwice.allows(e.Salvaged || q.Regains && (q.STOMP || q.AMQP10)) {
+			repeatable[place{e.Queue, e.Message}] = true
+		}
+	}
+	return repeatable
 }
 
 // noticed is how long a client may take to notice that it has lost its connection: a node that is cut off closes its clients when it knows.
@@ -93,6 +108,8 @@ type judge struct {
 	unsafe    map[int]int      // by session: the deliveries of its present batch that were never confirmed
 	newest    map[lineage]int
 	ranked    map[int][]Event // deliveries from queues with priorities, by session
+
+	repeatable map[place]bool // see Topology.repeatable
 }
 
 type lineage struct {
@@ -109,7 +126,7 @@ func (t *Topology) Judge(events []Event) []string {
 		t: t, lost: map[int]time.Duration{}, published: map[Message]time.Duration{}, confirmed: map[Message]time.Duration{}, undone: map[Message]bool{},
 		acked: map[place]int{}, held: map[place]int{}, seen: map[place]bool{}, newest: map[lineage]int{}, ranked: map[int][]Event{},
 		marked: map[place]bool{}, unmarked: map[place]bool{}, safe: map[Message]bool{}, unsafe: map[int]int{},
-		repeated: map[place]bool{},
+		repeated: map[place]bool{}, repeatable: t.repeatable(events),
 	}
 	for _, e := range events {
 		if e.Kind == Lost {
@@ -177,7 +194,7 @@ func (j *judge) delivered(e *Event, at place) {
 		j.complain(e, "it was not published to this queue")
 	}
 	first := !e.Redelivered
-	if q := j.t.queue(e.Queue); q.mayRepeat() {
+	if q := j.t.queue(e.Queue); q.mayRepeat() || !direct && j.repeatable[at] {
 		first = q.InOrder && !j.seen[at] && !j.marked[at] // a marked one may be the first copy, which a lost consumer held
 	} else {
 		j.once(e, at)
@@ -202,7 +219,7 @@ func (j *judge) prefetch(e *Event) {
 	if e.Count <= 1 {
 		delete(j.unsafe, e.Session)
 	}
-	if e.Count-j.unsafe[e.Session] > e.Limit && !heldWhileAbsent.allows(j.t.queue(e.Queue).Regains) {
+	if e.Count-j.unsafe[e.Session] > e.Limit && !j.t.queue(e.Queue).Reverts {
 		j.complain(e, fmt.Sprintf("the consumer has %d deliveries, and wants %d", e.Count, e.Limit))
 	}
 	if uncountedDelivery.allows(!j.safe[e.Message]) {
@@ -227,7 +244,7 @@ func (j *judge) once(e *Event, at place) {
 		return
 	}
 	j.repeated[at] = e.Redelivered
-	if returnedTwice.allows(e.Redelivered && j.t.queue(e.Queue).Regains) {
+	if e.Redelivered && j.repeatable[at] {
 		j.held[at] = e.Session
 		return
 	}

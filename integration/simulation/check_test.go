@@ -232,3 +232,25 @@ func TestRepetitionMayBeOvertakenOnlyOnAConnectionThatEndsAtOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestChecksOfRepeatsAfterAPromotionWithLoss(t *testing.T) {
+	m := forge().one
+	for name, c := range map[string]struct {
+		salvaged, reverts bool
+		wrong             int
+	}{
+		"at its old position": {wrong: 1},
+		"from quarantine":     {salvaged: true},
+		"from a stale copy":   {reverts: true},
+	} {
+		promoted := &Topology{Routes: topology.Routes, Queues: slices.Clone(topology.Queues)}
+		for i := range promoted.Queues {
+			promoted.Queues[i].Regains, promoted.Queues[i].Reverts = true, c.reverts
+		}
+		repeat := again(on(Delivered, m, "single", 1), time.Second)
+		repeat.Salvaged = c.salvaged
+		if wrong := promoted.Judge([]Event{{Kind: Published, Message: m}, on(Delivered, m, "single", 1), repeat}); len(wrong) != c.wrong {
+			t.Errorf("a held message comes again %s, and the checks say %q", name, wrong)
+		}
+	}
+}

@@ -312,9 +312,12 @@ func (s *clients) event(kind Kind, q *Queue, session int, d *rabbit.Delivery) Ev
 	attempts, _ := d.Headers["x-delivery-count"].(int64)
 	return Event{
 		Kind: kind, Message: parseMessage(d.Body), Queue: q.Name, Session: session, Redelivered: d.Redelivered,
-		Attempts: int(attempts),
+		Attempts: int(attempts), Salvaged: isSalvaged(d),
 	}
 }
+
+// isSalvaged says whether a message has come back from quarantine.
+func isSalvaged(d *rabbit.Delivery) bool { return d.Headers["x-salvaged"] != nil }
 
 func (s *clients) delivered(q *Queue, session int, d *rabbit.Delivery, count, limit int, waited time.Duration) {
 	e := s.event(Delivered, q, session, d)

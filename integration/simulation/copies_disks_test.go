@@ -76,6 +76,7 @@ func (h *copyHistory) surviving() map[string]bool {
 // destroy runs a change that takes data from the disks of nodes that have ended. It releases the queues from the
 // messages whose last instance the change destroys, and returns their names.
 func (h *copyHistory) destroy(change func()) (gone []string) {
+	h.excuse(unsoundDisk)
 	time.Sleep(time.Second) // the running nodes sync what they have received
 	before := h.surviving()
 	change()
@@ -147,6 +148,7 @@ func (h *copyHistory) spoil(n *Node, names []string) {
 // node, which hides for good what the node has stored in the directory meanwhile.
 func (h *copyHistory) takeVolume(n *Node, dir string) (mount func()) {
 	h.c.Note(fmt.Sprintf("%s loses its volume %s", n.Name(), dir))
+	h.excuse(unsoundDisk)
 	h.unmounted[n] = n.readDisk()
 	setBack := n.unmount(dir)
 	return func() {

@@ -28,6 +28,18 @@ import (
 //  5. No synchronised copy is deleted while the policy's number of others is missing (placements).
 //  6. A queue's count of lost messages is not too low, unless it is marked as unknown.
 //  7. Every outage of a queue ends as operators are told (outageCheck).
+//  8. An acknowledged message is not delivered again (judgeRepeat).
+//  9. Once all nodes are back with sound disks, no queue has a holder or reports a loss (expectNoLoss).
+//
+// The history ends with trials, in each of which a new queue loses its master and gets its backlog back (playTrials). Rules 8 and 9 hold
+// there without exception, even if the new master restarts or moves, and so do these:
+//
+//  10. A worker that stays connected gets no held message again. Its acknowledgement takes a missing message off the count of lost ones,
+//     its requeue delivers the message once more, and its rejection makes one dead letter.
+//  11. A publish that was sent once is stored once, although the old master has it in an unconfirmed tail.
+//  12. The bytes that a node writes and sends for a return stay within a multiple of the backlog, however many gaps that has.
+//  13. A holder that has nothing left to give is released, even if it cannot be filled.
+//  14. Newer messages push a missing one out of a queue with a length limit. It is never delivered, and makes one dead letter.
 
 var copiedQueues = []string{"qa", "qb", "qc"}
 
@@ -40,6 +52,9 @@ type copyHistory struct {
 	unmounted   map[*Node]holding // what the volumes hold that nodes run without
 	cancelled   map[string]bool   // the queues whose synchronisation an operator has cancelled
 	throttled   bool              // synchronisations are slowed down
+	lastEnd     time.Time         // when a node has last ended
+	// excusedUpTo has the number of the last message that may return after its acknowledgement, for each cause that has occurred.
+	excusedUpTo map[*exception]int
 }
 
 func playCopies(t *testing.T, sc *Scenario) {
@@ -54,7 +69,7 @@ func playCopies(t *testing.T, sc *Scenario) {
 	h := &copyHistory{
 		copyLedger: copyLedger{c: c, messages: map[string]*ledgerEntry{}, unanswered: map[string]int{}},
 		rng:        seeded(sc.Seed), plain: sc.Plain, secondDisks: c.checkSecondDisks(),
-		unmounted: map[*Node]holding{}, cancelled: map[string]bool{},
+		unmounted: map[*Node]holding{}, cancelled: map[string]bool{}, excusedUpTo: map[*exception]int{},
 	}
 	for _, n := range c.Nodes {
 		n.Start()
@@ -73,9 +88,13 @@ func playCopies(t *testing.T, sc *Scenario) {
 		h.heal()
 		if h.rng.IntN(2) == 0 {
 			h.awaitRefills()
+			h.awaitNoLosses()
 		}
+		h.endExcuses()
 	}
 	h.finish()
+	h.playTrials()
+	h.reportChecks()
 }
 
 // running is a node whose process runs.
@@ -89,13 +108,7 @@ func (h *copyHistory) describe(queue string) info.Queue {
 }
 
 // master returns the node of a queue's master, or nil while the queue is down.
-func (h *copyHistory) master(queue string) *Node {
-	q, _ := h.c.witness.record(queue)
-	if i := slices.IndexFunc(h.c.Nodes, func(n *Node) bool { return n.Name() == masterOf(q) }); i >= 0 {
-		return h.c.Nodes[i]
-	}
-	return nil
-}
+func (h *copyHistory) master(queue string) *Node { return h.c.masterNode(queue) }
 
 // members returns the nodes that have a place in a queue, in random order.
 func (h *copyHistory) members(queue string) (nodes []*Node) {
@@ -144,7 +157,12 @@ func policyOf(queue, definition string) info.Policy {
 
 // client works on a connection that ends after some seconds, since the queue may be down. It says whether the work was done.
 func (h *copyHistory) client(work func(*rabbit.Channel) error) bool {
-	conn, err := h.running().Dial()
+	return clientOf(h.running(), work)
+}
+
+// clientOf is client with a connection to the given node.
+func clientOf(n *Node, work func(*rabbit.Channel) error) bool {
+	conn, err := n.Dial()
 	if err != nil {
 		return false
 	}
@@ -191,24 +209,32 @@ func (h *copyHistory) publish(queue string) {
 // consume takes and acknowledges at most so many messages, and returns them.
 func (h *copyHistory) consume(queue string, most int) (taken []rabbit.Delivery) {
 	var names []string
-	h.client(func(ch *rabbit.Channel) error {
+	through := h.running()
+	done := clientOf(through, func(ch *rabbit.Channel) error {
 		for range most {
 			asked := time.Now()
 			d, ok, err := ch.Get(queue, false)
 			if err != nil {
 				h.unanswered[queue]++
-			}
-			if !ok {
 				return err
 			}
+			if !ok {
+				break
+			}
 			h.deliver(queue, &d, asked)
+			h.judgeRepeat(queue, &d)
 			taken, names = append(taken, d), append(names, nameIn(d.Body))
 			if err := d.Ack(false); err != nil {
 				return err
 			}
 		}
-		return nil
+		return ch.Close() // the answer shows that the node has taken the acknowledgements
 	})
+	if done {
+		for _, name := range names {
+			h.messages[name].acknowledged = &acknowledgement{through: through, sent: time.Now()}
+		}
+	}
 	if len(names) > 0 {
 		h.c.Note(fmt.Sprintf("a client takes %v", names))
 	}
@@ -247,6 +273,7 @@ func (h *copyHistory) endBy(how string, n *Node) {
 		return
 	}
 	h.c.Note(fmt.Sprintf("%s of %s", how, n.Name()))
+	h.orphanAcknowledgements(n)
 	switch how {
 	case "stop":
 		_ = n.Stop() // without a majority it has to give up
@@ -326,6 +353,7 @@ func (h *copyHistory) promote(queue string) {
 			return err
 		}
 		h.c.outages.operatorPromotes(queue)
+		h.excuse(forcedPromotion)
 		return admin.PromoteQueue.Do(ctx, a, plan)
 	})
 	h.c.Note(fmt.Sprintf("an operator promotes a copy of %s: %v", queue, err))
@@ -365,7 +393,7 @@ func (h *copyHistory) checkOrder(queue string) {
 	last := 0
 	for _, d := range h.consume(queue, len(h.names)) {
 		m := h.messages[nameIn(d.Body)]
-		if _, salvaged := d.Headers["x-salvaged"]; salvaged || m.confirmed.IsZero() {
+		if isSalvaged(&d) || m.confirmed.IsZero() {
 			continue
 		}
 		if m.number < last {
@@ -401,6 +429,11 @@ func (h *copyHistory) finish() {
 		})
 		h.judgeCount(q)
 	}
+	h.awaitNoLosses()
+}
+
+// reportChecks reports the complaints of the checks that have followed the whole history.
+func (h *copyHistory) reportChecks() {
 	confirms := h.secondDisks.complaints()
 	for _, wrong := range slices.Concat(
 		h.c.witness.placements.complaints(), confirms[:min(len(confirms), 1)], h.c.outages.complaints(), Confessions(h.c.log.text(), true),

@@ -35,6 +35,10 @@ type ledgerEntry struct {
 	counted bool
 	// damaged says that the history has flipped a bit of the message on some disk.
 	damaged bool
+	// acknowledged is the acknowledgement of the last delivery. It is nil unless the consumer's node has certainly taken one.
+	acknowledged *acknowledgement
+	// salvaged says that the message has come back from quarantine.
+	salvaged bool
 }
 
 // mayHaveExpired says whether the message's time to live may be over.

@@ -53,7 +53,7 @@
 //   - check.go: no message is missing, repeated or out of order.
 //   - exceptions.go: all that the checks let pass.
 //   - attempts.go, retries.go, fates.go, books.go: delivery counts, delays of retries, the messages of MQTT, and exact counts.
-//   - witness.go: follows the metadata, for the checks that need them.
+//   - witness.go, promotions.go: follow the metadata, and the promotions with loss in them, for the checks that need them.
 //   - agreement.go, changes.go: all nodes apply the same log, and the operators' changes fit into one order.
 //   - placements.go, refills.go, second_disk.go, flushes.go: copies keep their places and are filled again, and a confirm means the disks
 //     that it should.
@@ -69,7 +69,8 @@
 //
 //   - staged_*: staged cases of failures that once happened. Their common helpers are in staged_test.go and staging_test.go.
 //   - adoption_*, backup_*, standby_*: the tools that move a virtual host, make and restore backups, and keep a standby site.
-//   - copies_*, scarcity_*, workers_*: the kinds of history with those names, which docs/testing.md describes.
+//   - copies_*, scarcity_*, workers_*: the kinds of history with those names, which docs/testing.md describes. A history of copies
+//     ends with trials of a returning backlog: copies_trial_test.go has their steps, and copies_returns_test.go has their rules.
 //   - truth_*: the nodes' reports and forecasts.
 //   - Any other name, such as quorum_test.go, has the staged cases or the histories of that subject, or tests the file of the same name.
 //

@@ -69,13 +69,28 @@ var (
 		"reference/rules/failures.md", "continues, whatever the policy says, and asks returning mirrors for what it lost.")
 	delayedBacklog = except("delayedBacklog",
 		"a queue that has continued without some messages delivers them after newer ones, with the redelivered flag",
-		"design/recovery.md", "They keep their order, come ahead of newer messages, and have `redelivered`. Newer ones may have been delivered meanwhile.")
-	heldWhileAbsent = except("heldWhileAbsent",
-		"such a queue gives a consumer more than its prefetch",
-		"design/recovery.md", "Its first delivery no longer counts against the prefetch.")
+		"design/recovery.md", "their old positions, ahead of newer messages, and have `redelivered`.")
 	returnedTwice = except("returnedTwice",
-		"such a queue repeats a message that a connected consumer holds or has settled, with the flag, and dead-letters it twice",
+		"a message that has come back from quarantine, with the header x-salvaged, is delivered or dead-lettered twice",
 		"design/recovery.md", "Messages that the queue still holds are not in the set, but consumed ones may be, and come twice.")
+	orphanedAck = except("orphanedAck",
+		"a message comes again whose acknowledgement was not yet stable when its node ended or lost its majority",
+		"design/mirroring.md", "So an acknowledged message is not delivered again as long as the node that acknowledged it lives.")
+	unsoundDisk = except("unsoundDisk",
+		"a held or settled message comes again after a disk has lost data",
+		"design/recovery.md", "A disk or volume was lost, damaged, set back or mounted late.")
+	forcedPromotion = except("forcedPromotion",
+		"an acknowledged message comes again after an operator's promotion",
+		"design/recovery.md", "An operator has promoted a stale copy.")
+	interruptedPromotion = except("interruptedPromotion",
+		"a held or settled message comes again after the node of a promoted copy has gone, too, before the copy had reported",
+		"design/recovery.md", "A second failure has hit a stale copy that was named master, before that copy could withdraw.")
+	lossOnDisk = except("lossOnDisk",
+		"a queue goes on reporting a loss after a disk has lost data",
+		"design/recovery.md", "A loss stays reported if a disk has lost data")
+	repeatedPromotion = except("repeatedPromotion",
+		"a queue goes on reporting an unknown loss after a promotion with loss that came while it had the holders of an earlier one",
+		"design/recovery.md", "also stays reported if a second promotion with loss came before the messages of the first had returned.")
 	streamEnd = except("streamEnd",
 		"what a stream's copy brings back too late stays in quarantine, and is reported as in doubt",
 		"design/recovery.md", "**The operator keeps** the sets of streams")

@@ -86,6 +86,7 @@ type Event struct {
 	Queue       string // of a delivery and what follows it
 	Session     int    // the consumer's connection
 	Redelivered bool
+	Salvaged    bool          // the message has the header x-salvaged
 	Attempts    int           // Delivered: its x-delivery-count
 	Silent      time.Duration // Lost: for how long its node had not answered, if the client asked
 	Count       int           // Counted: how many; Delivered: how many the consumer has that are not settled, this one among them

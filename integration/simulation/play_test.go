@@ -25,6 +25,7 @@ type stage struct {
 	secondDisks *secondDiskCheck // nil: the history does not check its confirms
 	plain       bool             // the policies allow the promotion of an unsynchronised mirror
 	rots        bool             // a fault alters what a disk holds
+	destructive bool             // some faults take data from a disk
 	older       []*Node          // those that are still to be upgraded
 	operators   sync.WaitGroup
 	errands     sync.WaitGroup
@@ -51,6 +52,7 @@ func emptyStage(t *testing.T, sc *Scenario) *stage {
 	s := &stage{
 		clients: &clients{c: c, t: everyRoute().labelled(sc.Routes), h: &History{began: time.Now()}, ordinary: sc.Ordinary},
 		rng:     seeded(sc.Seed), policies: []string{mirrored, blocking, fewer}, plain: sc.Plain, rots: sc.has(Corrupting),
+		destructive: sc.has(Destructive),
 	}
 	c.net.agreement = &agreement{complain: s.h.complain, entries: map[entryOf]*raft.Log{}}
 	for _, q := range s.t.Queues {
@@ -187,7 +189,9 @@ func (s *stage) drainAndJudge(end func()) {
 }
 
 // missing lists the messages that the consumers have yet to settle.
-func (s *stage) missing() []string { return s.c.witness.amend(s.t).Missing(s.h.Events()) }
+func (s *stage) missing() []string {
+	return s.c.witness.amend(s.t, s.destructive).Missing(s.h.Events())
+}
 
 // holdsABridgeBack says whether so many nodes have died under a shovel or a link that it pauses.
 func (c *Cluster) holdsABridgeBack() bool {
@@ -320,7 +324,7 @@ func (s *stage) judge(missing []string) {
 		missing[i] = "no consumer has settled " + missing[i]
 	}
 	for _, wrong := range [][]string{
-		missing, s.c.witness.amend(s.t).Judge(events), s.secondDisks.complaints(), s.h.Complaints(), Unordered(s.h.Changes()),
+		missing, s.c.witness.amend(s.t, s.destructive).Judge(events), s.secondDisks.complaints(), s.h.Complaints(), Unordered(s.h.Changes()),
 		s.c.outages.complaints(), Confessions(log, s.rots || s.plain),
 	} {
 		for _, w := range wrong[:min(len(wrong), 5)] {

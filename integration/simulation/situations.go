@@ -22,6 +22,19 @@ const (
 	faultAfterEarlyConfirm  = "a fault begins while no disk has a confirmed message"
 )
 
+// The situations in which the return of a backlog might repeat messages, cost too much, or leave a loss reported.
+const (
+	heldBacklogAway     = "a worker holds messages that the new master lacks"
+	unconfirmedTail     = "an unsynchronised mirror takes over from a master with an unconfirmed tail"
+	crashBeforeBaseline = "a master crashes while a stale mirror is in the view without its baseline"
+	returnWithGaps      = "the bytes of a return with many gaps are measured"
+	unknownLoss         = "a promoted mirror cannot tell how many messages it lacks"
+	unfillableHolder    = "a holder returns that cannot be filled"
+	restartBeforeReturn = "the new master restarts before the old one returns"
+	moveBeforeReturn    = "the new master moves before the old one returns"
+	lossesChecked       = "a queue must report no loss after a promotion"
+)
+
 // The situations in which an alarm might never end.
 const (
 	memoryAlarmOfWaitingPublishes = "waiting publishes raise a memory alarm"

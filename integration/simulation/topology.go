@@ -74,7 +74,9 @@ type Queue struct {
 	FromReserve bool
 	// Regains: it has continued without some messages, which other copies may bring back later.
 	Regains bool
-	// LettersRepeat: it gets the dead letters of a queue that Regains.
+	// Reverts: with Regains, it may have continued from a stale copy, and so repeat messages that consumers hold or have settled.
+	Reverts bool
+	// LettersRepeat: it gets the dead letters of a queue that Reverts.
 	LettersRepeat bool
 	// InOrder: with Repeats, the first copies of a publisher's messages keep their order.
 	InOrder bool
@@ -121,7 +123,7 @@ func (q *Queue) mirrors(nodes int) int {
 }
 
 func (q *Queue) mayRepeat() bool {
-	return republished.allows(q.Repeats) || reserveLetter.allows(q.FromReserve) || returnedTwice.allows(q.LettersRepeat)
+	return republished.allows(q.Repeats) || reserveLetter.allows(q.FromReserve) || q.LettersRepeat
 }
 
 func (q *Queue) polled() bool { return q.Limit > 0 || q.TTL > 0 }

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -20,6 +21,7 @@ type witness struct {
 	records     map[string]queueRecord    // the queues of the default virtual host, by name
 	running     map[string]time.Time      // the nodes that are up and not drained, with the time of their last change
 	deleted     map[uint64][]*state.Queue // by ID, the records that the queues had at their deletions
+	promotions  map[string]*promotions    // by the name of the queue, for each of the records
 	placements  placements
 	refills     refills
 	situations  *situations
@@ -50,7 +52,14 @@ func (w *witness) observe(index uint64, changes []state.Change) {
 	if w.joining == nil {
 		w.joining, w.fromReserve = map[copyOf]bool{}, map[string]bool{}
 		w.records, w.running = map[string]queueRecord{}, map[string]time.Time{}
-		w.deleted = map[uint64][]*state.Queue{}
+		w.deleted, w.promotions = map[uint64][]*state.Queue{}, map[string]*promotions{}
+	}
+	for _, c := range changes { // before the records of the queues change in the same entry
+		if c.OldNode != nil {
+			for name, record := range w.records {
+				w.promotions[name].observeNode(c.OldNode.Name, record.queue)
+			}
+		}
 	}
 	for _, c := range changes {
 		if c.Queue == nil && c.OldQueue != nil && c.OldQueue.CanBeUndeleted() {
@@ -103,6 +112,8 @@ func (w *witness) queue(old, now *state.Queue) {
 			record.ruledSince = time.Now()
 		}
 		w.records[now.Name] = record
+		w.promotions[now.Name] = cmp.Or(w.promotions[now.Name], &promotions{})
+		w.promotions[now.Name].observeQueue(old, now)
 	}
 	if w.refills.observe(old, now) && syncsManually(now) {
 		w.situations.reach(manualRefill)
@@ -131,6 +142,13 @@ func (w *witness) lossyPromotions() []string {
 	return slices.Clone(w.lossy)
 }
 
+// promotionsOf returns what is known of the promotions with loss of a queue that exists.
+func (w *witness) promotionsOf(queue string) promotions {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return *w.promotions[queue]
+}
+
 func masterOf(q *state.Queue) string {
 	if q == nil || q.Status != state.QueueRunning {
 		return ""
@@ -138,8 +156,8 @@ func masterOf(q *state.Queue) string {
 	return q.Master
 }
 
-// amend returns the topology with what has become of its queues.
-func (w *witness) amend(t *Topology) *Topology {
+// amend returns the topology with what has become of its queues. disksLoseData says that the history has such faults.
+func (w *witness) amend(t *Topology, disksLoseData bool) *Topology {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	after := &Topology{Routes: t.Routes, Queues: slices.Clone(t.Queues)}
@@ -147,8 +165,9 @@ func (w *witness) amend(t *Topology) *Topology {
 		target := slices.ContainsFunc(t.Queues, func(source Queue) bool { return slices.Contains(source.Letters, q.Name) })
 		after.Queues[i].FromReserve = target && q.Members > 0 && w.fromReserve[q.Name]
 		after.Queues[i].Regains = w.regains(q.Name)
+		after.Queues[i].Reverts = w.reverts(q.Name, disksLoseData)
 		after.Queues[i].LettersRepeat = slices.ContainsFunc(t.Queues, func(source Queue) bool {
-			return slices.Contains(source.Letters, q.Name) && w.regains(source.Name)
+			return slices.Contains(source.Letters, q.Name) && w.reverts(source.Name, disksLoseData)
 		})
 	}
 	return after
@@ -158,6 +177,11 @@ func (w *witness) amend(t *Topology) *Topology {
 func (w *witness) regains(queue string) bool {
 	q := w.records[queue].queue
 	return q != nil && (q.LastLossEpoch > 0 || len(q.LateEnds) > 0)
+}
+
+// reverts says whether a queue may have continued from a stale copy, which does not know what consumers hold or have settled.
+func (w *witness) reverts(queue string, disksLoseData bool) bool {
+	return w.regains(queue) && (unsoundDisk.allows(disksLoseData) || interruptedPromotion.allows(w.promotions[queue].interrupted))
 }
 
 // doubtsOnlyStreams says whether there are messages in doubt, and all of them belong to streams.

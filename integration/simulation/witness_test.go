@@ -28,7 +28,7 @@ func TestLettersMayRepeatOnlyAfterAHalfSynchronisedReserve(t *testing.T) {
 			w.observe(uint64(i+1), []state.Change{{Kind: state.QueueChanged, OldQueue: old, Queue: q}})
 			old = q
 		}
-		if got := w.amend(topology).queue("kept").mayRepeat(); got != c.repeats || topology.queue("kept").mayRepeat() {
+		if got := w.amend(topology, false).queue("kept").mayRepeat(); got != c.repeats || topology.queue("kept").mayRepeat() {
 			t.Errorf("%s: repeats are allowed: %t", name, got)
 		}
 	}

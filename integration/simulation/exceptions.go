@@ -96,10 +96,10 @@ var (
 		"design/recovery.md", "**The operator keeps** the sets of streams")
 	keptCopyGone = except("keptCopyGone",
 		"an undeleted queue lacks messages and reports that, after a disk was short or destroyed",
-		"operating/mistakes.md", "A queue without any returns empty.")
+		"reference/rules/deleted.md", "A queue without any returns empty.")
 	formerCopy = except("formerCopy",
 		"a destroyed queue stays in the quarantine of a node that had no place in the queue when it was deleted",
-		"operating/mistakes.md", "have their own copies.")
+		"reference/rules/deleted.md", "have their own copies.")
 	unwritableDisk = except("unwritableDisk",
 		"a node's start fails with EIO or ENOSPC",
 		"known-limits.md", "A node does not start while its disk takes no write")

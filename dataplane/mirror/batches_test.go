@@ -298,3 +298,19 @@ func TestMirrorSyncsAtOnceAfterEnoughBytesOrEnoughBatches(t *testing.T) {
 	}
 	wantEqual(t, "syncs", syncs.asked, "soon now soon soon now ")
 }
+
+func TestRemovalOfSeveralBroadcastsIsStableWithTheLast(t *testing.T) {
+	g := alone(t, 3).a
+	g.meetDamage(1)
+	g.assign(2, 1, mA, 2, mA, mB)
+	g.settled()
+	g.events = nil
+	before := g.number
+	_, err := g.rep.Backing().Remove(span(1, 4), queue.ReasonPurged, 0)
+	g.must(err)
+	g.sync()
+	g.progress(before+1, before+1)
+	g.wants("the mirror has only the removal of the missing position")
+	g.progress(g.number, g.number)
+	g.wants("the mirror has all", "stable 1")
+}

@@ -35,6 +35,9 @@ func (r *Replica) hasGivenAll(m gm.Member) bool {
 // releaseHolders proposes ReleaseHolder for the holders that have given all. It runs at each SyncTick, so that a holder whose
 // synchronisation ends at once costs the metadata no further command.
 func (r *Replica) releaseHolders() {
+	if len(r.term.staleMirrors) > 0 { // placement would count these mirrors as copies of the backlog, and drop the holder
+		return
+	}
 	for _, m := range r.assignment.View.Members {
 		j := r.joiners[m]
 		if r.assignment.ReleasesHolders && slices.Contains(r.assignment.Holders, m.Node) && !j.whole && !j.released && r.hasGivenAll(m) {

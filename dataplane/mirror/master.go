@@ -137,6 +137,9 @@ func (r *Replica) emitStableEvents() {
 	n = 0
 	for ; n < len(t.removes) && r.stable(&t.removes[n]); n++ {
 	}
+	for n > 0 && n < len(t.removes) && t.removes[n].n == t.removes[n-1].n { // a removal of several broadcasts is stable with the last
+		n--
+	}
 	if n > 0 {
 		op := queue.Op(t.removes[n-1].n)
 		t.removes = dropFirst(t.removes, n)

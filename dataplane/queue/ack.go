@@ -83,16 +83,20 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 func (p *Process) reject(rs []backingqueue.Range, by ackRef) {
 	if _, anyLate := p.b.NextMissing(0); anyLate {
 		var present []backingqueue.Range
+		marked := false
 		for _, r := range rs {
 			for seq := r.First; seq <= r.Last; seq++ {
 				if p.isLate(seq) {
 					p.condemnLate(seq, ReasonRejected)
+					marked = true
 				} else {
 					present = addRange(present, seq)
 				}
 			}
 		}
-		p.remove(barrierRanges(), ReasonDropped) // the Ack is stable only with the marks
+		if marked {
+			p.remove(barrierRanges(), ReasonDropped) // the Ack is stable only with the marks
+		}
 		rs = present
 	}
 	p.letters.reject(rs, by)

@@ -62,6 +62,7 @@ type fakeOp struct {
 	ranges []backingqueue.Range
 	epoch  uint64
 	reason queue.Reason
+	cause  backingqueue.Cause
 }
 
 func newFake(epoch uint64, window int) *fake {
@@ -247,7 +248,7 @@ func (f *fake) CloseOrigin(id backingqueue.OriginID) error {
 }
 
 func (f *fake) Remove(rs []backingqueue.Range, reason queue.Reason, cause backingqueue.Cause) (queue.Op, error) {
-	return queue.Op(f.append(fakeOp{kind: 'r', ranges: rs, reason: reason})), nil
+	return queue.Op(f.append(fakeOp{kind: 'r', ranges: rs, reason: reason, cause: cause})), nil
 }
 
 func (f *fake) ConfirmConsumed(uint64) {}

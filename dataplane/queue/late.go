@@ -35,6 +35,18 @@ func (p *Process) lateWaiting() int {
 	return max(0, p.b.MissingCount()-p.late.outstanding-p.late.dead)
 }
 
+// statsWithLate returns the statistics of the store, with a count and a span of positions that include the late messages.
+func (p *Process) statsWithLate() backingqueue.Stats {
+	stats := p.b.Stats()
+	if seq, anyLate := p.b.NextMissing(0); anyLate {
+		if stats.Messages == 0 || seq < stats.FirstSeq {
+			stats.FirstSeq = seq
+		}
+		stats.Messages, stats.LastSeq = stats.Messages+p.b.MissingCount(), stats.NextSeq-1
+	}
+	return stats
+}
+
 // MissingChanged implements Events. It counts the late messages anew.
 func (p *Process) MissingChanged() {
 	p.late = late{}

@@ -2,10 +2,13 @@ package queue_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
+	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // promoteWithout fails over to a master that lacks the messages at the positions, and knows those positions.
@@ -176,4 +179,81 @@ func TestMessageThatADiskLosesWhileItIsHeldIsLate(t *testing.T) {
 	r.wantLateCounts(1, 0, 1)
 	r.ack("c", 1, "a")
 	r.wantLateCounts(1, 0, 0)
+}
+
+func TestSurplusProtectsLateMessages(t *testing.T) {
+	r := withSurplus(t, queue.Settings{MaxLength: limit(2)})
+	r.promoteWithout(1, 2, 3, 4)
+	for seq := range uint64(4) {
+		r.regain(seq + 1)
+	}
+	r.wantHeld("a b c d")
+}
+
+func TestLateMessageOfAPriorityQueueThatIsRequeuedComesOnce(t *testing.T) {
+	r := newRig(t, queue.Options{Priorities: 2})
+	r.fill("a b")
+	r.get("c", 1)
+	r.get("c", 1)
+	r.promoteWithout(1, 2)
+	r.requeue("c", 1, "a")
+	r.regain(1)
+	r.regain(2)
+	r.requeue("c", 1, "b")
+	r.seen = nil
+	r.consume("b", 2, origin.Consume{NoAck: true})
+	wantEqual(t, "deliveries", len(r.seen), 2)
+}
+
+func TestTargetMustRememberTheLetterOfALateMessage(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.set(queue.Settings{DeadLetter: true})
+	r.fill("a")
+	r.get("c", 1)
+	r.reject("c", 1, "a")
+	r.stable()
+	sent := protocol.Position{Epoch: r.b.EpochOf(1), Seq: 1}
+	r.promoteWithout(1)
+	r.stable()
+	gone, ok := r.proc.CompletedLetters([]protocol.Position{sent})
+	wantEqual(t, "the master answers", ok, true)
+	wantEqual(t, "completed letters", len(gone), 0)
+}
+
+func TestCausesOfRemovals(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	causes := func() (all []backingqueue.Cause) {
+		for _, op := range r.b.log {
+			if op.kind == 'r' && op.ranges[0].Last > 0 {
+				all = append(all, op.cause)
+			}
+		}
+		return all
+	}
+	r.set(queue.Settings{MaxLength: limit(4)})
+	r.fill("a b c d e")
+	r.get("c", 1)
+	r.ack("c", 1, "b")
+	r.get("c", 1)
+	r.reject("c", 1, "c")
+	r.set(queue.Settings{DeadLetter: true})
+	for seq, name := range []string{4: "d", 5: "e"} {
+		if name == "" {
+			continue
+		}
+		r.get("c", 1)
+		r.reject("c", 1, name)
+		r.stable()
+		at := protocol.Position{Epoch: r.b.EpochOf(uint64(seq)), Seq: uint64(seq)}
+		if name == "e" {
+			r.proc.LetterLost(at)
+		}
+		if err := r.proc.LettersDone([]protocol.Position{at}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := []backingqueue.Cause{backingqueue.OverLength, backingqueue.Acknowledged, backingqueue.Rejected, 0, backingqueue.Rejected}
+	if got := causes(); !slices.Equal(got, want) {
+		t.Errorf("the causes are %q, want %q", got, want)
+	}
 }

@@ -385,7 +385,7 @@ func (p *Process) CompletedLetters(positions []protocol.Position) (gone []protoc
 	}
 	for _, at := range positions {
 		seq, held := p.b.Next(at.Seq)
-		if !held || seq != at.Seq || p.b.EpochOf(seq) != at.Epoch {
+		if held = held && seq == at.Seq || p.isLate(at.Seq); !held || p.b.EpochOf(at.Seq) != at.Epoch {
 			gone = append(gone, at)
 		}
 	}

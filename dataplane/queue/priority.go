@@ -137,7 +137,7 @@ func (r *ready) dropFirst(l int) {
 // or both.
 func (r *ready) popHeadOfLevel(l int, seq uint64) {
 	v := &r.levels[l]
-	if len(v.returned) > 0 && v.returned[0] == seq {
+	for len(v.returned) > 0 && v.returned[0] == seq { // a late message is listed when it arrives, and again when it is requeued
 		bySeq.Pop(&v.returned)
 	}
 	if v.line.Len() > 0 && v.line.At(0).First == seq {

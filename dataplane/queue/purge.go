@@ -83,14 +83,10 @@ func (p *Process) purge(spared ...uint64) int {
 // pending dead letters, and those that an operator is moving. It removes the ranges between these, so it reads no message. It returns how
 // many it removed.
 func (p *Process) purgeReady(spared []uint64) int {
-	stats := p.b.Stats()
+	stats, withLate := p.b.Stats(), p.statsWithLate()
 	count := p.length() - len(spared)
-	first, last := stats.FirstSeq, stats.LastSeq
-	if seq, anyLate := p.b.NextMissing(0); anyLate {
-		if stats.Messages == 0 || seq < first {
-			first = seq
-		}
-		last = stats.NextSeq - 1
+	first, last := withLate.FirstSeq, withLate.LastSeq
+	if _, anyLate := p.b.NextMissing(0); anyLate {
 		defer p.MissingChanged()
 		for seq := range p.b.DeathMarks() {
 			if p.set.DeadLetter && p.isLate(seq) {

@@ -66,9 +66,10 @@ func (p *Process) reviewSurplus() {
 	if unconcerned || !p.active() {
 		return
 	}
-	drops, over := p.hasLengthLimit() && p.set.Overflow == DropHead, p.exceedsLimits(p.outstanding(), p.unackedBytes)
+	drops := p.hasLengthLimit() && p.set.Overflow == DropHead
+	over := p.exceedsLimits(len(p.unacked)+p.lateWaiting(), p.unackedBytes)
 	lowered := s.limits != limits{} && p.limits().below(s.limits)
-	switch stats := p.b.Stats(); {
+	switch stats := p.statsWithLate(); {
 	// The first case raises the surplus. The second keeps it while surplus messages are still stored, or while the queue with its
 	// unacknowledged messages is beyond its normal limits and without them within the raised ones. The third ends it.
 	case drops && (exempt || (sealed && over)):

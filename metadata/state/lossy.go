@@ -26,6 +26,7 @@ type PromotionUndo struct {
 	Vouchers   []NodeIncarnation `msgpack:"v"` // with the reserve
 	LateCopies []LateCopy        `msgpack:"c,omitempty"`
 	Earlier    *LossyPromotion   `msgpack:"e,omitempty"`
+	Members    []Member          `msgpack:"m"`
 }
 
 // ReportFollowing (FeatureRelease9) is an unsynchronised mirror's answer to being chosen as master in Epoch.
@@ -72,12 +73,13 @@ func (s *State) promoteWithLoss(q *Queue, node string) {
 }
 
 // allowWithdrawal keeps what is needed to take back a promotion with loss that has just followed the failure of a master. was is the
-// record before that failure. A transient queue has no copy to wait for.
+// record before that failure. A transient queue has no copy to wait for, and neither has a queue whose failed master may never have
+// acted.
 func (q *Queue) allowWithdrawal(was *Queue) {
-	if !q.AwaitsFollowingReport() || !q.Durable {
+	if !q.AwaitsFollowingReport() || !q.Durable || was.MayWithdrawPromotion() {
 		return
 	}
-	undo := &PromotionUndo{Vouchers: slices.Clone(was.vouching()), LateCopies: was.LateCopies, Earlier: was.LossyPromotion}
+	undo := &PromotionUndo{Vouchers: slices.Clone(was.vouching()), LateCopies: was.LateCopies, Earlier: was.LossyPromotion, Members: was.Members}
 	for _, p := range was.Reserve {
 		if !hasPlace(undo.Vouchers, p.Node) {
 			undo.Vouchers = append(undo.Vouchers, p)
@@ -115,6 +117,9 @@ func (s *State) withdrawPromotion(q *Queue, m *Member) {
 	q.PromotionUndo = nil
 	m.State, m.Synchronised = MemberJoining, false
 	m.Holder = q.KeepsHolders() // the promotion has cleared the mark, which the copy may have had from an earlier loss
+	if i := slices.IndexFunc(undo.Members, func(before Member) bool { return before.Node == m.Node }); i >= 0 {
+		m.Temporary, m.Leaving = undo.Members[i].Temporary, undo.Members[i].Leaving
+	}
 	q.Master, q.LastLossEpoch, q.LossyPromotion = promotion.Predecessor, promotion.EarlierLossEpoch, undo.Earlier
 	q.LateCopies = slices.Clone(undo.LateCopies)
 	s.promoteSuccessor(q, true, func() []NodeIncarnation { return undo.Vouchers })

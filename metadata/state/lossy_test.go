@@ -97,3 +97,20 @@ func TestPromotionIsRecordedOnlyWithItsFeatureFlag(t *testing.T) {
 		t.Errorf("%s has %+v and %+v", show(q), q.LossyPromotion, q.PromotionUndo)
 	}
 }
+
+func TestNoWithdrawalForAMasterThatMayNeverHaveActed(t *testing.T) {
+	m := newMachine8(t, "a", "b", "c")
+	id := unsynchronisedMirror(m, `{"ha-mode":"all"}`)
+	m.down(ReasonFailure, "a")
+	m.down(ReasonFailure, "b")
+	m.refused(&ReportFollowing{Queue: id, Epoch: 3, Node: "c", Incarnation: 1}, ErrStale)
+}
+
+func TestStandInThatWithdrawsIsAStandInAgain(t *testing.T) {
+	m, id := withStandIn(t, "a", "b", "c")
+	m.down(ReasonFailure, "a")
+	m.ok(&ReportFollowing{Queue: id, Epoch: 2, Node: "c", Incarnation: 1})
+	if c, _ := m.queue(id).Member("c"); !c.Temporary {
+		t.Errorf("the stand-in has become %+v", c)
+	}
+}

@@ -136,6 +136,8 @@ type NodeStatus struct {
 	DiskFreeLimit      uint64 `msgpack:"disk_free_limit"`
 	// DiskReclaimable is how many bytes of removed messages are still to be freed during a disk alarm. It is 0 without an alarm.
 	DiskReclaimable uint64 `msgpack:"disk_reclaimable,omitempty"`
+	// Kept is nil if the disk could not be measured, or the node's release does not report it.
+	Kept *Kept `msgpack:"kept,omitempty"`
 
 	DiskFilling *DiskForecast `msgpack:"disk_filling,omitempty"` // nil: no alarm is foreseen
 
@@ -162,6 +164,24 @@ type UserConnectionCounts struct {
 type MemoryShare struct {
 	Name  string `msgpack:"name"`
 	Bytes uint64 `msgpack:"bytes"`
+}
+
+// Kept is what a node keeps so that removals and deletions can be undone. Sizes are in bytes.
+type Kept struct {
+	RemovedMessages uint64 `msgpack:"m" json:"removed_messages"`
+	RemovedBytes    uint64 `msgpack:"b" json:"removed_message_bytes"`
+	// DeletedQueueBytes is the size of the messages of deleted queues.
+	DeletedQueueBytes uint64 `msgpack:"q" json:"deleted_queue_bytes"`
+	// DiskBytes is the space that would be free without all this, and that the node frees before its disk alarm.
+	DiskBytes uint64 `msgpack:"d" json:"disk_bytes"`
+}
+
+// DiskUsable returns the free disk space together with the space that the node gives up when it needs more.
+func (s NodeStatus) DiskUsable() uint64 {
+	if s.Kept == nil {
+		return s.DiskFree
+	}
+	return s.DiskFree + s.Kept.DiskBytes
 }
 
 // KnownDiskFree returns DiskFree for output such as JSON, or nil if it is unknown.

@@ -196,6 +196,11 @@ func statusResources(s *sections, n admin.NodeStatus, unit string) {
 	} else {
 		s.line("Free disk space: %s", inUnit(n.DiskFree, unit))
 	}
+	if k := n.Kept; k != nil && *k != (admin.Kept{}) {
+		s.line("Kept to undo mistakes: %d removed messages of %s, and deleted queues of %s",
+			k.RemovedMessages, inUnit(k.RemovedBytes, unit), inUnit(k.DeletedQueueBytes, unit))
+		s.line("Disk space of those, freed when it is needed: %s", inUnit(k.DiskBytes, unit))
+	}
 }
 
 // statusDocument returns the status for the JSON formatter. It has those of RabbitMQ's keys that apply to Warren, and Warren's own.
@@ -237,6 +242,7 @@ func statusDocument(n admin.NodeStatus, pluginsFile string) map[string]any {
 		"vm_memory_high_watermark_limit":   n.MemoryLimit,
 		"vm_memory_high_watermark_setting": fields{kind: limit},
 		"vm_memory_calculation_strategy":   "rss",
+		"warren_kept":                      n.Kept,
 		"warren_version":                   n.Version,
 		"rabbitmq_version":                 n.RabbitMQ,
 	}

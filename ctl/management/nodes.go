@@ -59,7 +59,8 @@ type nodeFigures struct {
 
 	MemoryPlan *admin.MemoryPlan `json:"warren_memory,omitempty"`
 	// DiskReclaimable is the disk space of removed messages, in bytes, that has yet to be freed during a disk alarm.
-	DiskReclaimable uint64 `json:"warren_disk_reclaimable,omitempty"`
+	DiskReclaimable uint64      `json:"warren_disk_reclaimable,omitempty"`
+	Kept            *admin.Kept `json:"warren_kept,omitempty"`
 	erlangStatsZeros
 	nodeChurn
 }
@@ -215,7 +216,7 @@ func describeNode(n info.Node, statuses map[string]admin.NodeStatus) node {
 	out.FDTotal, out.FDUsed, out.SocketsTotal, out.SocketsUsed = s.FilesLimit, s.FilesUsed, s.SocketsLimit, s.SocketsUsed
 	out.MemLimit, out.MemUsed, out.DiskFreeLimit, out.DiskFree = s.MemoryLimit, s.MemoryTotal, s.DiskFreeLimit, s.KnownDiskFree()
 	out.MemAlarm, out.DiskFreeAlarm = slices.Contains(s.AlarmResources, "memory"), slices.Contains(s.AlarmResources, "disk")
-	out.MemoryPlan, out.DiskReclaimable = s.MemoryPlan, s.DiskReclaimable
+	out.MemoryPlan, out.DiskReclaimable, out.Kept = s.MemoryPlan, s.DiskReclaimable, s.Kept
 	out.ProcUsed, out.ProcTotal = s.Goroutines, 1<<20
 	out.Applications = append(out.Applications, application{"rabbit", "Warren", s.Version})
 	for _, m := range s.AuthMechanisms {

@@ -77,7 +77,7 @@ func (a backupAdmin) measureDisks(ctx context.Context, disks map[string]admin.Ba
 		asking, cancel := context.WithTimeout(ctx, peerTimeout)
 		s, err := admin.Status.Ask(asking, node, admin.None{})
 		cancel()
-		disk.Known, disk.Room = err == nil && s.DiskUnmeasured == "", int64(s.DiskFree-min(s.DiskFree, s.DiskFreeLimit))
+		disk.Known, disk.Room = err == nil && s.DiskUnmeasured == "", int64(s.DiskUsable()-min(s.DiskUsable(), s.DiskFreeLimit))
 		disks[name] = disk
 	}
 }

@@ -24,7 +24,16 @@ type spool struct {
 func (s *spool) HasRoom(bytes int64) bool {
 	space, err := s.node.machine.Files().Space(s.node.cfg.DataDir)
 	_, limit := s.node.Alarms.Limits()
-	return err == nil && space.Free > uint64(bytes)+alarms.Bytes(limit)+spoolMargin
+	if err != nil {
+		return false
+	}
+	needed := uint64(bytes) + alarms.Bytes(limit) + spoolMargin
+	if space.Free > needed {
+		return true
+	}
+	// The space of removed messages and deleted queues counts as free. CanSpare has the store give up as much as the bytes need.
+	messages := s.node.storage.Store()
+	return space.Free+uint64(messages.Kept().Bytes()) > needed && messages.CanSpare(bytes)
 }
 
 // Create implements amqpclient.Spool.

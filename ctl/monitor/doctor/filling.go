@@ -20,7 +20,7 @@ func (e *examination) checkFillingDisks() {
 			Kind: "disk_filling", Severity: admin.SeverityWarning, Node: n.Name,
 			Summary: fmt.Sprintf("The disk of %s will be full in about %s, filled by %s", n.Name, admin.FormatDuration(filling.Left), filling.FilledBy()),
 			Cause: fmt.Sprintf("It has %d MiB free, and all publishers are blocked at %d MiB. In the last %s it has lost %s",
-				status.DiskFree>>20, status.DiskFreeLimit>>20, admin.FormatDuration(filling.Period), formatRate(filling.Rate)),
+				status.DiskUsable()>>20, status.DiskFreeLimit>>20, admin.FormatDuration(filling.Period), formatRate(filling.Rate)),
 			Remedy: "Let consumers catch up, purge or limit the largest queues, or enlarge the disk.",
 		}
 		if filling.OwnKnown {

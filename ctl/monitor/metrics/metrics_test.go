@@ -47,6 +47,7 @@ func node() admin.Node {
 		}),
 		admin.HandleQuery(admin.Status, func(context.Context, admin.None) (admin.NodeStatus, error) {
 			return admin.NodeStatus{DiskFilling: &admin.DiskForecast{}, Name: "n", Connections: 2, AlarmResources: []string{"memory"},
+				Kept:       &admin.Kept{RemovedMessages: 3},
 				MemoryPlan: &admin.MemoryPlan{Pools: []admin.MemoryPool{{Name: "incoming", Used: 1, Limit: 2}}}}, nil
 		}),
 		admin.HandleList(admin.ListPortReadiness, func(context.Context, admin.None) ([]admin.PortReadiness, error) { return nil, nil }),

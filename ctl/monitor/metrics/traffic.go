@@ -73,6 +73,12 @@ func (c *collector) sendGlobal(f figures) {
 		float64(f.Defects), label())
 	c.sendAs("warren_second_disk_timeouts_total", "Times that a master gave up waiting for a mirror, and confirmed messages on one disk",
 		float64(f.SecondDiskTimeouts), label())
+	if k := f.Kept; k != nil {
+		c.sendAs("warren_removed_messages", "Removed messages that this node keeps for a replay", float64(k.RemovedMessages), label())
+		c.sendAs("warren_removed_message_bytes", "Size of the removed messages that this node keeps", float64(k.RemovedBytes), label())
+		c.sendAs("warren_disk_space_kept_bytes", "Disk space of removed messages and deleted queues, which the node frees before its disk alarm",
+			float64(k.DiskBytes), label())
+	}
 	// Deaths counts the messages that queues have dead-lettered or dropped, by cause. The labels are RabbitMQ's, because existing alerts
 	// select the dead letters of classic queues by at_most_once.
 	for _, d := range f.Deaths {

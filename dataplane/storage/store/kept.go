@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/removed"
 )
 
 // A kept queue is the closed copy of a queue that has been deleted. The node keeps its messages, so that an operator can undelete the
@@ -112,14 +113,25 @@ func (s *Store) roomForKept() int64 {
 // memoryForKept is how many bytes of memory the indexes of the kept queues may take, and so may those of the removed messages.
 func (s *Store) memoryForKept() int64 { return max(s.budget.Load()/2, leastKeptIndexes) }
 
-// keptBytes returns the size of the kept queues' messages.
-func (s *Store) keptBytes() (stored int64) {
+// Kept is what a store keeps so that a removal or a deletion can be undone.
+type Kept struct {
+	Removed removed.Usage
+	// DeletedQueueBytes is the size of the kept queues' messages.
+	DeletedQueueBytes int64
+}
+
+// Bytes is the disk space that the store gives up before it lacks any. Whoever asks for room counts it as free.
+func (k Kept) Bytes() int64 { return k.Removed.DiskBytes + k.DeletedQueueBytes }
+
+// Kept does not wait for the disk.
+func (s *Store) Kept() Kept {
+	kept := Kept{Removed: s.shelf.Usage()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, k := range s.keptQueues.byID {
-		stored += k.Stored
+		kept.DeletedQueueBytes += k.Stored
 	}
-	return stored
+	return kept
 }
 
 // giveUpKept deletes kept queues until their indexes fit into memoryForKept, and those that the broker deleted take at most room bytes of

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"warren/dataplane/storage/backingqueue"
-	"warren/dataplane/storage/removed"
 	"warren/dataplane/storage/segment"
 )
 
@@ -260,10 +259,7 @@ type Usage struct {
 	// Reclaimable is how many bytes of removed messages the janitor can give back by copying files (reclaim.go). It is 0 without a disk
 	// alarm.
 	Reclaimable uint64
-	// Removed is what the store keeps of removed messages, and DeletedQueues is the size of the kept queues, in bytes. The store gives
-	// both up before it lacks space, so whoever asks for room counts their bytes as free.
-	Removed       removed.Usage
-	DeletedQueues int64
+	Kept        Kept
 }
 
 // Usage measures the store for the memory and disk alarms. The caller blocks publishers if Free is too low or too much memory is used. Call
@@ -272,7 +268,7 @@ func (s *Store) Usage() (Usage, error) {
 	u := Usage{Bodies: s.ram.Load(), Budget: s.budget.Load(), Pending: s.j.Pending()}
 	err := s.measure()
 	s.giveUpKept(s.roomForKept())
-	u.Removed, u.DeletedQueues = s.shelf.Usage(), s.keptBytes()
+	u.Kept = s.Kept()
 	if s.space.nearAlarm.Load() || s.workLeftUndone.Load() {
 		s.signal(s.wakeJanitor)
 	}

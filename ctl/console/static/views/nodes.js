@@ -23,6 +23,10 @@ const share = (part, of, alarm) => [meter(of > 0 ? part / of : 0, alarm ? 'bad' 
 // reclaimable says how much space of removed messages a node with a disk alarm is still freeing; it is empty if there is none.
 const reclaimable = (n) => (n.warren_disk_reclaimable > 0 ? `${bytes(n.warren_disk_reclaimable)} still to come back` : '');
 
+// kept says how much a node keeps so that removals and deletions can be undone.
+const kept = (k) => `${count(k.removed_messages)} removed messages (${bytes(k.removed_message_bytes)}), and ${bytes(k.deleted_queue_bytes)} of deleted queues. `
+  + `The node frees their ${bytes(k.disk_bytes)} of disk space when it needs them.`;
+
 function diskFree(n) {
   if (n.disk_free_alarm) return [badge('bad', bytes(n.disk_free)), reclaimable(n) && h('small', {}, reclaimable(n))];
   return n.disk_free === null ? 'unknown' : bytes(n.disk_free);
@@ -93,6 +97,7 @@ class Node extends View {
       panel('About this node', {}, inside(facts([
         ['Version', n.warren_version], ['Role in Raft', n.warren_metadata_leader ? 'leader' : n.warren_metadata_voter ? 'follower with a vote' : 'follower without a vote'],
         ['Files', n.running && `${count(n.fd_used)} of ${count(n.fd_total)} open`], ['Sockets', n.running && count(n.sockets_used)],
+        ['Kept for undo', n.warren_kept && kept(n.warren_kept)],
         ['Listens on', data.listeners.map((l) => `${l.port} (${l.protocol})`).join(', ')], ['Data', n.db_dir], ['Configuration', n.config_files?.join(', ')], ['Log', n.log_files?.join(', ')],
       ]))),
     ];

@@ -45,13 +45,14 @@ func (p *Prober) WatchDisk(ctx context.Context) {
 		if err != nil || r.DiskUnmeasured != nil {
 			continue
 		}
-		s.At, s.Free = time.Now(), int64(r.DiskFree)
+		kept := r.Kept.Bytes() // The node frees this space before its alarm, so the space does not bring the alarm closer.
+		s.At, s.Free = time.Now(), int64(r.DiskFree)+kept
 		switch change := max(s.Free-walked.Free, walked.Free-s.Free); {
 		case !s.OwnAt.IsZero() && change <= max(0, s.Free-int64(r.DiskFreeLimit))/walkStep:
 			s.OwnAt = s.At // the free space has hardly changed, so the last size still counts
 		case machine.IsReal(p.cfg.Machine) && s.At.After(rested):
 			if size, err := cancellableDiskUsage(ctx, own); err == nil {
-				s.Own, s.OwnAt, walked = size, s.At, s
+				s.Own, s.OwnAt, walked = size-kept, s.At, s
 			}
 			rested = s.At.Add(walkPauseFactor * time.Since(s.At))
 		}

@@ -64,6 +64,10 @@ func (p *Prober) Status(context.Context, admin.None) (admin.NodeStatus, error) {
 		s.DiskUnmeasured, _, _ = strings.Cut(r.DiskUnmeasured.Error(), "\n")
 	} else {
 		s.DiskFilling = p.diskFilling(r.DiskFreeLimit)
+		s.Kept = &admin.Kept{
+			RemovedMessages: uint64(r.Kept.Removed.Messages), RemovedBytes: uint64(r.Kept.Removed.MessageBytes),
+			DeletedQueueBytes: uint64(r.Kept.DeletedQueueBytes), DiskBytes: uint64(r.Kept.Bytes()),
+		}
 	}
 	for _, alarm := range p.n.Alarms.List() {
 		if alarm.Node == p.cfg.Node {

@@ -322,6 +322,7 @@ type Resources struct {
 	DiskUnmeasured          error // why DiskFree is unknown
 	// DiskReclaimable is how many bytes of removed messages the store has yet to free, during a disk alarm.
 	DiskReclaimable uint64
+	Kept            store.Kept
 }
 
 var errDiskHangs = errors.New("the disk does not respond")
@@ -359,6 +360,6 @@ func (a *Alarms) Resources() (Resources, error) {
 	_, diskFree := a.Limits()
 	return Resources{
 		Memory: memory, MemoryLimit: a.MemoryLimit(), DiskFree: u.Free, DiskFreeLimit: Bytes(diskFree),
-		DiskUnmeasured: unmeasured, DiskReclaimable: u.Reclaimable,
+		DiskUnmeasured: unmeasured, DiskReclaimable: u.Reclaimable, Kept: u.Kept,
 	}, nil
 }

@@ -40,7 +40,7 @@ func TestMessagesPage(t *testing.T) {
 			t.Errorf("%s prints\n%swant\n%s", command, got, want)
 		}
 	}
-	harness.HasAll(t, plain(all), "header tenant other", "finished parked 1000 moved", "No move or deletion is running")
+	harness.HasAll(t, plain(all), "header tenant other", "finished parked 1000 moved", "No move, deletion or replay is running")
 	for queue, messages := range map[string]int{"dead": 1999, "invoices": 2000, "parked": 1000} {
 		harness.Holds(t, c, queue, messages)
 	}

@@ -87,6 +87,8 @@ func rightsQueueOperations() []rightsOperation {
 			{"POST queues/{vhost}/{name}/messages/count", "queues/v/q/messages/count", "{}"},
 			{"POST queues/{vhost}/{name}/messages/list", "queues/v/q/messages/list", "{}"},
 			{"POST queues/{vhost}/{name}/messages/delete", "queues/v/q/messages/delete", `{"select":{"body":"absent"}}`},
+			{"POST queues/{vhost}/{name}/removed/count", "queues/v/q/removed/count", `{"removed":"any"}`},
+			{"POST queues/{vhost}/{name}/removed/list", "queues/v/q/removed/list", `{"removed":"any"}`},
 			{"GET queues/{vhost}/{name}/messages/tasks", "queues/v/q/messages/tasks", ""},
 			{"DELETE queues/{vhost}/{name}/messages/tasks/{task}", "queues/v/q/messages/tasks/none", ""},
 		}},
@@ -97,6 +99,14 @@ func rightsQueueOperations() []rightsOperation {
 		{"move", "read write", func(ch *amqp.Channel) error { return rightsPublish(ch, "", "from") }, "", nil, []rightsRequest{
 			{"POST queues/{vhost}/{name}/move", "queues/v/from/move", `{"to":"q","count":1}`},
 			{"POST queues/{vhost}/{name}/messages/move", "queues/v/from/messages/move", `{"to":"q","select":{}}`},
+			{"POST queues/{vhost}/{name}/removed/replay", "queues/v/from/removed/replay", `{"to":"q","removed":"any"}`},
+		}},
+		{"search the removed messages of readable queues", "", nil, "", nil, []rightsRequest{
+			{"POST removed/{vhost}/count", "removed/v/count", `{"removed":"any"}`}, {"POST removed/{vhost}/list", "removed/v/list", `{"removed":"any"}`},
+		}},
+		{"forget removed messages", "configure", nil, "", nil, []rightsRequest{{"DELETE queues/{vhost}/{name}/removed", "queues/v/q/removed", ""}}},
+		{"delete messages for good", "configure read", nil, "", nil, []rightsRequest{
+			{"POST queues/{vhost}/{name}/messages/delete", "queues/v/q/messages/delete", `{"select":{"body":"absent"},"for_good":true}`},
 		}},
 	}
 }

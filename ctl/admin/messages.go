@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"warren/dataplane/queue/selection"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Requests about the messages of a queue. Errors: CodeNotFound, CodeRefused, CodeDenied and CodeUnavailable.
@@ -20,7 +21,32 @@ const (
 	CancelMessageTasks List[TaskQuery, selection.Task] = "cancel_message_tasks"
 	// ImportMessages publishes messages into a queue.
 	ImportMessages Query[selection.Import, selection.ImportResult] = "import_messages"
+
+	// SearchRemoved and StartReplay are SearchMessages and StartMessageTask for removed messages. They have names of their own, because
+	// a node before 0.9 would skip the field Removed and act on the queue's messages.
+	SearchRemoved List[selection.Search, SearchResultPart]     = "search_removed"
+	StartReplay   Query[selection.TaskRequest, selection.Task] = "start_replay"
+	// ForgetRemoved erases the messages that a queue has removed.
+	ForgetRemoved Query[selection.Forget, selection.Forgotten] = "forget_removed"
+	// DescribeKept says what is kept of a purge or a deletion of messages that has just ended.
+	DescribeKept Query[RecentRemoval, selection.Kept] = "describe_kept"
 )
+
+// RecentRemoval names a purge or a deletion of messages that began Age ago.
+type RecentRemoval struct {
+	VHost string             `msgpack:"vhost"`
+	Queue string             `msgpack:"queue"`
+	Cause backingqueue.Cause `msgpack:"cause"`
+	Age   time.Duration      `msgpack:"age"`
+}
+
+// StartTask begins the task that a request asks for.
+func StartTask(ctx context.Context, node Node, o selection.TaskRequest) (selection.Task, error) {
+	if o.Removed != nil {
+		return StartReplay.Ask(ctx, node, o)
+	}
+	return StartMessageTask.Ask(ctx, node, o)
+}
 
 const (
 	// MaxMoveDuration limits MoveMessages.
@@ -48,9 +74,13 @@ type SearchResultPart struct {
 // EachStep runs a search step by step, up to the queue's end or the selection's limit, and calls each with the result of every step. No
 // request is open while each runs.
 func EachStep(ctx context.Context, node Node, s selection.Search, each func(*selection.StepResult) error) error {
+	request := SearchMessages
+	if s.Removed != nil {
+		request = SearchRemoved
+	}
 	for {
 		var found *selection.StepResult
-		err := SearchMessages.Each(ctx, node, s, func(part SearchResultPart) error {
+		err := request.Each(ctx, node, s, func(part SearchResultPart) error {
 			if found == nil {
 				found = &part.Found
 			} else {
@@ -66,6 +96,9 @@ func EachStep(ctx context.Context, node Node, s selection.Search, each func(*sel
 			return err
 		}
 		s.Horizon, s.Select.After = found.Horizon, found.After // the next step continues where this one ended
+		if found.Removed != nil {
+			s.From = found.Removed.Next
+		}
 		if s.Select.Limit > 0 {
 			s.Select.Limit -= len(found.Hits) + found.Tally.Messages
 			if s.Select.Limit <= 0 {

@@ -15,10 +15,11 @@ import (
 	"warren/ctl/admin/format"
 	"warren/ctl/backup"
 	"warren/dataplane/queue/selection"
+	"warren/dataplane/storage/removed"
 )
 
 // This file defines the subcommands of "warren messages" and their flags. They are implemented in messages_search.go, messages_tasks.go,
-// messages_park.go and messages_import.go.
+// messages_park.go, messages_import.go and messages_removed.go.
 
 // messagesCall is one run of a subcommand.
 type messagesCall struct {
@@ -26,6 +27,8 @@ type messagesCall struct {
 	cc             *cli.Context
 	queue          string
 	conditions     selection.Selection
+	removals       *selection.Removals // nil unless the command concerns removed messages
+	caveats        selection.Caveats   // what the search through those may have missed
 	cluster        *redialingNode
 	declaresTarget bool // a move declares its target if that is missing
 	moreAsText     int  // further messages that --text would match, but --body does not; see selection.StepResult
@@ -64,6 +67,7 @@ func messagesCommand(env Env) *cli.Command {
 		&cli.IntFlag{Name: "rate", Usage: "at most `N` messages a second", DefaultText: "no limit"},
 	}
 	overflowing := []cli.Flag{&cli.BoolFlag{Name: "allow-overflow", Usage: "go on although the oldest messages are pushed out of a full queue"}}
+	ofRemoved := removedFlags()
 	vhost := new(singleValueFlag)
 	common := append([]cli.Flag{
 		&cli.GenericFlag{Name: "vhost", Usage: "the queue's `VHOST` (default: /)", Value: vhost},
@@ -81,27 +85,34 @@ func messagesCommand(env Env) *cli.Command {
 				}
 				defer c.cluster.close()
 				defer c.sayExtraTextMatches()
-				return c.failure(run(c, cc.Context))
+				err := run(c, cc.Context)
+				return c.failure(cmp.Or(err, c.sayCaveats(&c.caveats)))
 			},
 		}
 	}
 	return &cli.Command{
-		Name: "messages", Usage: "find, move, delete, export and import the messages of a queue",
+		Name: "messages", Usage: "find, move, delete, export and import the messages of a queue, and replay removed ones",
 		Subcommands: []*cli.Command{
 			sub("count", "count the selected messages", (*messagesCall).count,
-				[]cli.Flag{once("by", "count them by `WHAT,…`: reason, source, routing-key or header:NAME")}, selecting, formatted),
-			sub("list", "list the selected messages, oldest first", (*messagesCall).list, selecting, formatted),
-			sub("show", "show the properties and bodies of the selected messages", (*messagesCall).show, selecting, formatted),
+				[]cli.Flag{once("by", "count them by `WHAT,…`: reason, source, routing-key, header:NAME, or with --removed also removal or queue")},
+				selecting, ofRemoved, formatted),
+			sub("list", "list the selected messages, oldest first", (*messagesCall).list, selecting, ofRemoved, formatted),
+			sub("show", "show the properties and bodies of the selected messages", (*messagesCall).show, selecting, ofRemoved, formatted),
 			sub("move", "move the selected messages to another queue, or dead letters back to theirs", (*messagesCall).move, []cli.Flag{
 				once("to", "move them to this `QUEUE`"), &cli.BoolFlag{Name: "back", Usage: "send each dead letter back to the queue in which it died"},
 			}, changing, overflowing, selecting, formatted),
 			sub("park", "move the selected messages to QUEUE.parked, also if consumers keep taking them", (*messagesCall).park,
 				changing, selecting, formatted),
-			sub("delete", "delete the selected messages", (*messagesCall).delete, changing, selecting, formatted),
-			sub("export", "write the selected messages to standard output, one line of JSON each", (*messagesCall).export, selecting),
+			sub("delete", "delete the selected messages", (*messagesCall).delete,
+				[]cli.Flag{&cli.BoolFlag{Name: "for-good", Usage: removalForGoodHelp}}, changing, selecting, formatted),
+			sub("replay", "publish removed messages into their queue again", (*messagesCall).replay, ofRemoved, []cli.Flag{
+				once("to", "publish them into this `QUEUE` instead"), &cli.BoolFlag{Name: "again", Usage: "include those that were replayed before"},
+			}, changing, overflowing, selecting, formatted),
+			sub("forget", "erase the messages that the queue has removed, and free their disk space", (*messagesCall).forget, changing[:1], formatted),
+			sub("export", "write the selected messages to standard output, one line of JSON each", (*messagesCall).export, selecting, ofRemoved),
 			sub("import", "publish the lines of an export from standard input into the queue", (*messagesCall).importLines, overflowing, formatted),
-			sub("tasks", "list the moves and deletions of the last hour", (*messagesCall).tasks, formatted),
-			sub("cancel", "cancel the running moves and deletions", (*messagesCall).cancel,
+			sub("tasks", "list the moves, deletions and replays of the last hour", (*messagesCall).tasks, formatted),
+			sub("cancel", "cancel the running moves, deletions and replays", (*messagesCall).cancel,
 				[]cli.Flag{once("task", "only the one with this `ID`")}, formatted),
 		},
 	}
@@ -113,7 +124,16 @@ func (c *messagesCall) prepare() error {
 	if cc.NArg() > 1 && cc.Command.Name == "import" {
 		return errImportsStandardInput
 	}
-	if cc.NArg() != 1 {
+	var err error
+	if c.removals, err = c.readRemovals(time.Now()); err != nil {
+		return err
+	}
+	// A search through removed messages may cover the whole virtual host. An empty name probably comes from a script's unset variable.
+	mayCoverVHost := c.removals != nil && cc.Command.Name != "replay"
+	if mayCoverVHost && cc.NArg() == 1 && cc.Args().First() == "" {
+		return &cliUsageError{"the queue's name is empty; leave it out to search all queues of the virtual host"}
+	}
+	if cc.NArg() != 1 && !(mayCoverVHost && cc.NArg() == 0) || cc.Command.Name == "forget" && cc.Args().First() == "" {
 		return &cliUsageError{fmt.Sprintf("%s takes one queue; see warren %[1]s --help", c.command.name)}
 	}
 	if err := shared.refuseEmptyFlags("vhost", "p", "to", "by", "task"); err != nil {
@@ -131,6 +151,9 @@ func (c *messagesCall) prepare() error {
 	dial, err := shared.dial()
 	c.queue, c.vhost, c.cluster = cc.Args().First(), cmp.Or(cc.String("vhost"), "/"), &redialingNode{dial: dial}
 	c.set = map[string]bool{"quiet": cc.Bool("quiet") || cc.Bool("q")}
+	if cc.IsSet("node") {
+		c.text = map[string]string{"node": cc.String("node")}
+	}
 	c.format = format.Format(cmp.Or(cc.String("formatter"), "table"))
 	if c.format != format.FormatTable && c.format != format.FormatJSON {
 		return &cliUsageError{fmt.Sprintf("the formatter %q is not supported; use table or json", c.format)}
@@ -157,6 +180,8 @@ func (c *messagesCall) failure(err error) error {
 		return errorf(exitTempFail, "%s was interrupted", c.command.name)
 	case errors.As(err, new(*lostNodeError)):
 		return errorf(exitTempFail, "%v\nRun the command again; -n names another node.", err)
+	case admin.IsUnsupported(err) && c.removals != nil:
+		return errorf(exitUnavailable, "the node runs a release before 0.9, and %v", removed.ErrNotStarted)
 	case admin.CodeOf(err) == admin.CodeNotFound:
 		return errorf(exitDataErr, "%s", format.Escape(admin.TextOf(err)))
 	}

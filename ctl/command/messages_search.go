@@ -32,32 +32,49 @@ const listedBytes = 60
 // search scans the queue for the selected messages, and calls each with the result of every step. It shows a progress bar between those
 // calls. It fails at the end if a message named with --id was not found.
 func (c *messagesCall) search(ctx context.Context, s selection.Search, each func(*selection.StepResult) error) error {
-	s.VHost, s.Queue, s.Select = c.vhost, c.queue, c.conditions
+	s.VHost, s.Queue, s.Select, s.Removed = c.vhost, c.queue, c.conditions, c.removals
 	progress, began, examined := c.progress(), time.Now(), 0
 	defer progress.end()
-	absent := map[uint64]selection.ID{}
-	for _, id := range s.Select.IDs {
-		absent[id.Seq] = id
+	// A queue has one message at a position, and may show it with another form of the id. Removed messages are of several queues and epochs.
+	keyOf := func(id selection.ID) selection.ID {
+		if c.removals == nil {
+			return selection.ID{Seq: id.Seq}
+		}
+		return id
 	}
+	seen := map[selection.ID]bool{}
 	err := admin.EachStep(ctx, c.cluster, s, func(found *selection.StepResult) error {
-		for _, hit := range found.Hits {
-			delete(absent, hit.Seq)
+		for i := 0; i < len(found.Hits) && len(s.Select.IDs) > 0; i++ {
+			seen[keyOf(found.ID(&found.Hits[i]))] = true
 		}
 		progress.end()
 		err := each(found)
 		examined += found.Examined
 		c.moreAsText += found.MoreAsText
-		progress.draw(messageProgressBar(examined, found.Horizon.Messages, began))
+		if found.Removed != nil {
+			c.caveats.Merge(&found.Removed.Caveats)
+		}
+		progress.draw(messageProgressBar(examined, max(found.Horizon.Messages, examined), began))
 		return err
 	})
-	if err != nil || len(absent) == 0 || s.Detail == selection.Counts || s.Select.Limit > 0 {
+	var absent []string
+	for _, id := range s.Select.IDs {
+		if !seen[keyOf(id)] {
+			absent = append(absent, id.String())
+		}
+	}
+	if len(seen) > 0 && len(absent) == 0 { // no other message was wanted
+		c.caveats = selection.Caveats{}
+	}
+	switch {
+	case err != nil || len(absent) == 0 || s.Detail == selection.Counts || s.Select.Limit > 0:
 		return err
+	case c.removals == nil:
+		return errorf(exitDataErr, "not in the queue, or ruled out by another condition: %s", strings.Join(absent, " "))
+	case !c.caveats.IsComplete():
+		return errorf(exitUnavailable, "not found: %s", strings.Join(absent, " "))
 	}
-	var ids []string
-	for _, seq := range slices.Sorted(maps.Keys(absent)) {
-		ids = append(ids, absent[seq].String())
-	}
-	return errorf(exitDataErr, "not in the queue, or ruled out by another condition: %s", strings.Join(ids, " "))
+	return errorf(exitDataErr, "not among the removed messages, or ruled out by another condition: %s", strings.Join(absent, " "))
 }
 
 func messageProgressBar(done, total int, began time.Time) string {
@@ -113,7 +130,7 @@ func writeJSON(w io.Writer, v any) error {
 }
 
 func (c *messagesCall) count(ctx context.Context) error {
-	by, err := selection.ParseFacets(strings.FieldsFunc(c.cc.String("by"), func(r rune) bool { return r == ',' }))
+	by, err := selection.ParseFacets(strings.FieldsFunc(c.cc.String("by"), func(r rune) bool { return r == ',' }), c.removals != nil)
 	if err != nil {
 		return &cliUsageError{"--by: " + err.Error()}
 	}
@@ -126,7 +143,11 @@ func (c *messagesCall) count(ctx context.Context) error {
 	case err != nil:
 		return err
 	case c.format == format.FormatJSON:
-		return writeJSON(c.env.Stdout, map[string]any{"messages": tally.Messages, "groups": messagefile.Groups(&tally, by), "others": tally.Others})
+		out := map[string]any{"messages": tally.Messages, "groups": messagefile.Groups(&tally, by), "others": tally.Others}
+		if c.removals != nil {
+			out["caveats"] = c.caveats
+		}
+		return writeJSON(c.env.Stdout, out)
 	case len(by) == 0:
 		_, err = fmt.Fprintln(c.env.Stdout, tally.Messages)
 		return err
@@ -186,16 +207,38 @@ func (c *messagesCall) printMessages(ctx context.Context, truncate int, plain fu
 
 func (c *messagesCall) list(ctx context.Context) error {
 	return c.printMessages(ctx, listedBytes, func(t alignedTable, m *messagefile.DisplayMessage, first bool) {
-		if first {
-			t.row("id", "age", "state", "delivery_count", "reason", "source", "size", "body")
-		}
 		if m.Encoding == "base64" {
 			m.Payload = "(binary)"
 		} else if m.Cut {
 			m.Payload += "…"
 		}
-		t.row(m.ID, ageText(m.Age, m.AtLeast), m.State, deliveryCountText(m), m.Reason, m.Source, m.PayloadBytes, m.Payload)
+		heads, cells := c.listedColumns(m)
+		if first {
+			t.row(slices.Concat([]any{"id"}, heads, []any{"size", "body"})...)
+		}
+		t.row(slices.Concat([]any{m.ID}, cells, []any{m.PayloadBytes, m.Payload})...)
 	})
+}
+
+// listedColumns returns the columns of a list between a message's id and its size.
+func (c *messagesCall) listedColumns(m *messagefile.DisplayMessage) (heads, cells []any) {
+	if c.removals == nil {
+		return []any{"age", "state", "delivery_count", "reason", "source"},
+			[]any{ageText(m.Age, m.AtLeast), m.State, deliveryCountText(m), m.Reason, m.Source}
+	}
+	heads = []any{"queue", "removed", "removal", "replayed"}
+	cells = []any{m.Queue, selection.LocalText(m.RemovedAt, time.Now()), m.Removal, replayedText(m)}
+	if c.queue != "" {
+		return heads[1:], cells[1:]
+	}
+	return heads, cells
+}
+
+func replayedText(m *messagefile.DisplayMessage) string {
+	if *m.Replayed {
+		return "yes"
+	}
+	return "no"
 }
 
 // deliveryCountText says how often a message has come back from consumers. A classic queue without retries marks a message as redelivered,
@@ -216,9 +259,16 @@ func (c *messagesCall) show(ctx context.Context) error {
 			print(t, "\n")
 		}
 		t.row("id", m.ID)
-		t.row("state", m.State)
-		t.row("arrived", fmt.Sprintf("%s, %s ago", m.Arrived, ageText(m.Age, m.AtLeast)))
-		t.row("redelivered", m.Redelivered)
+		if c.removals == nil {
+			t.row("state", m.State)
+			t.row("arrived", fmt.Sprintf("%s, %s ago", m.Arrived, ageText(m.Age, m.AtLeast)))
+			t.row("redelivered", m.Redelivered)
+		} else {
+			t.row("queue", m.Queue)
+			t.row("removed", fmt.Sprintf("%s, %s ago", m.Removed, ageText(m.Age, false)))
+			t.row("removal", m.Removal)
+			t.row("replayed", replayedText(m))
+		}
 		if m.Returns > 0 {
 			t.row("delivery_count", m.Returns)
 		}

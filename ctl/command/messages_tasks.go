@@ -12,9 +12,10 @@ import (
 	"warren/ctl/admin/format"
 	"warren/ctl/monitor/why"
 	"warren/dataplane/queue/selection"
+	"warren/dataplane/storage/backingqueue"
 )
 
-// This file implements the subcommands move, delete, tasks and cancel of "warren messages". A task is a move or deletion of messages that
+// This file implements the subcommands move, delete, tasks and cancel of "warren messages". A task is a move, deletion or replay that
 // runs on a node. The command starts the task and then polls it, so the task goes on if the command loses its connection.
 
 const (
@@ -42,8 +43,8 @@ func (c *messagesCall) delete(ctx context.Context) error {
 	return c.runTask(ctx, nil)
 }
 
-// runTask starts a task that moves the selected messages to dest, or deletes them if dest is nil, and polls it until it ends. An interrupt
-// cancels the task, and the command still waits for its final counts.
+// runTask starts a task that moves or replays the selected messages to dest, or deletes them if dest is nil, and polls it until it ends.
+// An interrupt cancels the task, and the command still waits for its final counts.
 func (c *messagesCall) runTask(ctx context.Context, dest *selection.Destination) error {
 	o := selection.TaskRequest{VHost: c.vhost, Queue: c.queue, Select: c.conditions, Destination: dest, Rate: c.cc.Int("rate"), DryRun: !c.cc.Bool("yes")}
 	if c.cc.IsSet("rate") && o.Rate < 1 {
@@ -55,14 +56,14 @@ func (c *messagesCall) runTask(ctx context.Context, dest *selection.Destination)
 	}
 	o.DeclareTarget = c.declaresTarget
 	o.AllowOverflow = c.cc.Bool("allow-overflow")
-	o.Login = cmp.Or(c.env.Getenv("SUDO_USER"), c.env.Getenv("USER"))
+	o.Removed, o.Again, o.ForGood, o.Login = c.removals, c.cc.Bool("again"), c.cc.Bool("for-good"), c.login()
 	progress, began := c.progress(), time.Now()
 	defer progress.end()
 	lasting, release := c.surviveFirstSignal(ctx)
 	defer release()
 	asking, cancel := context.WithTimeout(lasting, taskCallTimeout)
 	defer cancel()
-	t, err := admin.StartMessageTask.Ask(asking, c.cluster, o)
+	t, err := admin.StartTask(asking, c.cluster, o)
 	if err != nil && lasting.Err() != nil {
 		return c.unconfirmedCancelError("")
 	} else if errors.As(err, new(*lostNodeError)) && !o.DryRun {
@@ -84,8 +85,14 @@ func (c *messagesCall) runTask(ctx context.Context, dest *selection.Destination)
 		}
 	}
 	progress.end()
-	c.moreAsText = t.MoreAsText
-	return c.sayOutcome(ctx, &t)
+	c.moreAsText, c.caveats = t.MoreAsText, t.Caveats
+	err = c.sayOutcome(ctx, &t)
+	if dest == nil && !o.DryRun && !o.ForGood && t.Done > 0 {
+		if hint := c.undoHint(lasting, c.cluster, c.queue, backingqueue.Deleted, began); hint != "" {
+			c.remark(hint)
+		}
+	}
+	return err
 }
 
 // surviveFirstSignal returns a context that survives the first signal, which ends ctx, so that the task can still be cancelled. It ends soon
@@ -175,6 +182,9 @@ func (c *messagesCall) sayOutcome(ctx context.Context, t *selection.Task) (err e
 		if slices.ContainsFunc(t.Causes, func(c selection.Cause) bool { return c.Text == selection.HeldByConsumer }) {
 			print(c.env.Stderr, c.heldAdvice(ctx))
 		}
+		if slices.ContainsFunc(t.Causes, func(c selection.Cause) bool { return c.Text == selection.ReplayedBefore }) {
+			print(c.env.Stderr, "--again includes the messages that were replayed before.\n")
+		}
 		if t.OverflowRefused { // some messages failed that --allow-overflow would have moved
 			print(c.env.Stderr, "Make room, or accept the loss of messages with --allow-overflow.\n")
 		}
@@ -186,7 +196,7 @@ func (c *messagesCall) sayOutcome(ctx context.Context, t *selection.Task) (err e
 		return errorf(exitUnavailable, "the task was aborted: %s", format.Escape(t.Note))
 	case t.Failed > 0:
 		return &exitError{status: exitUnavailable}
-	case t.Skipped > 0 && len(c.conditions.IDs) > 0:
+	case t.Skipped > 0 && len(c.conditions.IDs) > 0 && t.Caveats.IsComplete():
 		return &exitError{status: exitDataErr}
 	}
 	return err
@@ -213,7 +223,7 @@ func (c *messagesCall) tasks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.sayTasks(all, "The running nodes have moved or deleted none of its messages in the last hour.\n")
+	return c.sayTasks(all, "The running nodes have moved, deleted or replayed none of its messages in the last hour.\n")
 }
 
 func (c *messagesCall) cancel(ctx context.Context) error {
@@ -225,7 +235,7 @@ func (c *messagesCall) cancel(ctx context.Context) error {
 	if q.ID != "" && len(all) == 0 {
 		return errorf(exitDataErr, "the queue has no task %q; see 'warren messages tasks'", q.ID)
 	}
-	return c.sayTasks(all, "No move or deletion is running.\n")
+	return c.sayTasks(all, "No move, deletion or replay is running.\n")
 }
 
 func (c *messagesCall) sayTasks(all []selection.Task, none string) error {

@@ -11,6 +11,8 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/admin/format"
 	"warren/dataplane/base/info"
+	"warren/dataplane/queue/selection"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // This file has the commands list_queues, delete_queue and purge_queue.
@@ -252,6 +254,7 @@ func deleteQueueCommand() command {
 			return []string{fmt.Sprintf("Deleting queue '%s' on vhost '%s' %s...", c.args[0], c.vhost, strings.Join(conditions, "and "))}
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
+			before := time.Now()
 			n, err := admin.DeleteQueue.Ask(ctx, node, admin.QueueDeletion{
 				VHost: c.vhost, Name: c.args[0], IfEmpty: c.set["if-empty"], IfUnused: c.set["if-unused"], ForGood: c.set["for-good"],
 				TellUncounted: true,
@@ -259,6 +262,9 @@ func deleteQueueCommand() command {
 			switch admin.CodeOf(err) {
 			case "":
 				c.warnOfEarlierDeletions(ctx, node, c.vhost, c.args[0])
+				if n > 0 {
+					c.sayIfQueueIsKept(ctx, node, before)
+				}
 				if n == admin.UnknownCount {
 					return c.message("Queue was successfully deleted with an unknown number of messages: it was down")
 				}
@@ -275,12 +281,26 @@ func deleteQueueCommand() command {
 	}
 }
 
+// sayIfQueueIsKept says that the deletion of a queue has freed no disk space, if the queue is kept. The deletion began at the given time.
+func (c *call) sayIfQueueIsKept(ctx context.Context, node Client, began time.Time) {
+	if c.set["for-good"] || !c.showsRemarks() {
+		return
+	}
+	// The deletion has succeeded, so a failure here only costs the remark. The newest deletion comes first.
+	all, _ := admin.ListDeleted.All(ctx, node, admin.DeletedSelector{VHost: c.vhost})
+	i := slices.IndexFunc(all, func(d info.DeletedObject) bool { return d.Kind == info.DeletedQueue && d.Name == c.args[0] })
+	if i >= 0 && all[i].DeletedAt.After(began.Add(-selection.ClockTolerance)) {
+		c.remark("No disk space is freed while the queue is kept for 'rabbitmqctl undelete'. --for-good frees it, and so does 'rabbitmqctl forget_deleted'.")
+	}
+}
+
 func purgeQueueCommand() command {
 	return command{
 		name: "purge_queue", tools: []string{toolCtl}, group: "Queues",
 		summary: "Deletes all ready messages of a queue",
 		usage:   "<queue> [--timeout <timeout>]",
-		details: []string{"<queue>", "name of the queue; a purge cannot be undone, but 'warren messages move' to another queue can"},
+		details: []string{"<queue>", "name of the queue", "--for-good", removalForGoodHelp},
+		flags:   []flag{{"for-good", 0, flagBool}},
 		guides:  []string{"queues"},
 		least:   1,
 		most:    1,
@@ -289,13 +309,11 @@ func purgeQueueCommand() command {
 			return []string{fmt.Sprintf("Purging queue '%s' in vhost '%s' ...", c.args[0], c.vhost)}
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
+			began := time.Now()
 			n, err := admin.PurgeQueue.Ask(ctx, node, admin.ObjectName{VHost: c.vhost, Name: c.args[0]})
 			switch admin.CodeOf(err) {
 			case "":
-				if n > 0 { // RabbitMQ prints no count, so standard output has none
-					c.remark(fmt.Sprintf("Messages purged: %d", n))
-				}
-				return c.done()
+				return c.finishPurge(ctx, node, n, began)
 			case admin.CodeNotFound, admin.CodeNoSuchVHost:
 				if queueExists(ctx, node, c.vhost, c.args[0]) { // the queue is down, which AMQP also reports as not found
 					return errorf(exitUnavailable, "not_found: %s", admin.TextOf(err))
@@ -305,6 +323,25 @@ func purgeQueueCommand() command {
 			return err
 		}),
 	}
+}
+
+// finishPurge says how many messages were purged and how to undo that, or erases them. RabbitMQ prints no count, so standard output has none.
+func (c *call) finishPurge(ctx context.Context, node Client, purged uint64, began time.Time) error {
+	text, queue := fmt.Sprintf("Messages purged: %d", purged), c.args[0]
+	if purged > 0 && !c.set["for-good"] && c.showsRemarks() {
+		if hint := c.undoHint(ctx, node, queue, backingqueue.Purged, began); hint != "" {
+			text = fmt.Sprintf("%d purged. %s", purged, hint)
+		}
+	}
+	if purged > 0 {
+		c.remark(text)
+	}
+	if c.set["for-good"] {
+		if err := c.forgetPurged(ctx, node, queue); err != nil {
+			return err
+		}
+	}
+	return c.done()
 }
 
 // queueExists reports whether the node lists a queue, whatever its state.

@@ -419,10 +419,12 @@ func (c *call) borderedRows(columns []string) *format.Rows {
 // remark tells a person something that RabbitMQ's tool does not print. The text goes to standard error, so that scripts read the same
 // output as before, and is left out wherever the banner is.
 func (c *call) remark(text string) {
-	if !c.set["quiet"] && !c.set["silent"] && !c.format.Machine() {
+	if c.showsRemarks() {
 		print(c.env.Stderr, text+"\n")
 	}
 }
+
+func (c *call) showsRemarks() bool { return !c.set["quiet"] && !c.set["silent"] && !c.format.Machine() }
 
 // done prints the success of a command that has nothing else to say.
 func (c *call) done() error {

@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -82,40 +83,67 @@ func messageFault(err error) error {
 }
 
 // searchProgress reports the progress of a search. If After is set, the search is unfinished, and the client passes it as a condition to
-// continue. Before is a condition that limits a later request to the messages that the queue had during this one.
+// continue. Before is a condition that limits a later request to the messages that the queue had during this one. A search through removed
+// messages has Continue in place of both.
 type searchProgress struct {
-	Examined   int    `json:"examined"`
-	After      uint64 `json:"after,omitempty"`
-	Before     uint64 `json:"before"`
-	MoreAsText int    `json:"more_as_text,omitempty"` // further messages that would match with Selection.Decoded
+	Examined   int                `json:"examined"`
+	After      uint64             `json:"after,omitempty"`
+	Before     uint64             `json:"before,omitempty"`
+	MoreAsText int                `json:"more_as_text,omitempty"` // further messages that would match with Selection.Decoded
+	Continue   string             `json:"continue,omitempty"`
+	Caveats    *selection.Caveats `json:"caveats,omitempty"`
+}
+
+func (p *searchProgress) add(found *selection.StepResult) {
+	p.Examined, p.MoreAsText = p.Examined+found.Examined, p.MoreAsText+found.MoreAsText
+	if found.Removed == nil {
+		p.After, p.Before = found.After, found.Horizon.End
+	} else {
+		p.Continue, p.Caveats = found.Removed.Next.Token(), cmp.Or(p.Caveats, new(selection.Caveats))
+		p.Caveats.Merge(&found.Removed.Caveats)
+	}
+	if found.Done {
+		p.After, p.Continue = 0, ""
+	}
 }
 
 // search scans the path's queue in steps, and passes each step's result to each. It stops at the end of the queue, after longestSearch, or
-// when each returns errResponseFull.
+// when each returns errResponseFull. Without a queue in the path, it searches the removed messages of the virtual host.
 func (r *request) search(s selection.Search, each func(*selection.StepResult) error) (out searchProgress, err error) {
 	s.VHost, s.Queue = r.path["vhost"], r.path["name"]
 	end := time.Now().Add(longestSearch)
 	err = admin.EachStep(r.Context(), r.node(), s, func(found *selection.StepResult) error {
 		err := each(found)
-		out.Examined, out.After, out.Before = out.Examined+found.Examined, found.After, found.Horizon.End
-		out.MoreAsText += found.MoreAsText
-		if found.Done {
-			out.After = 0
-		}
+		out.add(found)
 		if err == nil && time.Now().After(end) {
 			return errResponseFull
 		}
 		return err
 	})
-	if err == nil || errors.Is(err, errResponseFull) {
+	switch {
+	case err != nil && !errors.Is(err, errResponseFull):
+	case s.Queue == "":
+		err = r.reauthorise()
+	default:
 		err = r.recheckReadRights()
 	}
 	return out, messageFault(err)
 }
 
-// countSelected counts the selected messages, grouped by the attributes that "by" names.
-func (r *request) countSelected() (any, error) {
-	b, conditions, err := r.parseSelection("by")
+// searchParser parses the body of a search, which may have the given key besides those of its selection.
+type searchParser func(key string) (body, selection.Search, error)
+
+func (r *request) parseSearch(key string) (b body, s selection.Search, err error) {
+	b, s.Select, err = r.parseSelection(key)
+	return b, s, err
+}
+
+func (r *request) countSelected() (any, error) { return r.answerCount(r.parseSearch) }
+func (r *request) listSelected() (any, error)  { return r.answerList(r.parseSearch) }
+
+// answerCount counts the selected messages, grouped by the attributes that "by" names.
+func (r *request) answerCount(parse searchParser) (any, error) {
+	b, s, err := parse("by")
 	var names []string
 	if err == nil {
 		err = b.read("by", &names)
@@ -123,12 +151,11 @@ func (r *request) countSelected() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	by, err := selection.ParseFacets(names)
-	if err != nil {
+	if s.By, err = selection.ParseFacets(names, s.Removed != nil); err != nil {
 		return nil, badRequest("by: %v", err)
 	}
 	var tally selection.Tally
-	progress, err := r.search(selection.Search{Select: conditions, By: by}, func(found *selection.StepResult) error {
+	progress, err := r.search(s, func(found *selection.StepResult) error {
 		tally.Merge(&found.Tally)
 		return nil
 	})
@@ -137,13 +164,13 @@ func (r *request) countSelected() (any, error) {
 		Groups   []map[string]any `json:"groups"`
 		Others   int              `json:"others,omitempty"`
 		searchProgress
-	}{tally.Messages, messagefile.Groups(&tally, by), tally.Others, progress}, err
+	}{tally.Messages, messagefile.Groups(&tally, s.By), tally.Others, progress}, err
 }
 
-// listSelected returns the selected messages. If they exceed the size of one response, it stops early and reports where to continue.
-func (r *request) listSelected() (any, error) {
-	b, conditions, err := r.parseSelection("truncate")
-	truncate := int64(defaultPayloadBytes)
+// answerList returns the selected messages. If they exceed the size of one response, it stops early and reports where to continue.
+func (r *request) answerList(parse searchParser) (any, error) {
+	b, s, err := parse("truncate")
+	conditions, truncate := &s.Select, int64(defaultPayloadBytes)
 	if err == nil && b.has("truncate") {
 		truncate, err = b.number("truncate")
 	}
@@ -163,7 +190,8 @@ func (r *request) listSelected() (any, error) {
 		return nil, err
 	}
 	all, size := []messagefile.DisplayMessage{}, 0
-	progress, err := r.search(selection.Search{Select: conditions, Detail: selection.Contents, Truncate: int(truncate)}, func(found *selection.StepResult) error {
+	s.Detail, s.Truncate = selection.Contents, int(truncate)
+	progress, err := r.search(s, func(found *selection.StepResult) error {
 		for i := range found.Hits {
 			m, err := messagefile.Show(found, &found.Hits[i])
 			if err != nil {
@@ -172,6 +200,9 @@ func (r *request) listSelected() (any, error) {
 			all, size = append(all, m), size+jsonSize(m.Payload)+m.Size()
 			if size > selection.StepBytes {
 				found.After, found.Done = m.Position, false
+				if found.Removed != nil {
+					found.Removed.StopBehind(&found.Hits[i])
+				}
 				return errResponseFull
 			}
 		}
@@ -183,14 +214,20 @@ func (r *request) listSelected() (any, error) {
 	}{all, progress}, err
 }
 
-// order parses the body of a move or a deletion, which may have the given additional keys.
-func (r *request) order(keys ...string) (b body, o selection.TaskRequest, err error) {
+// order is parseOrder for a move or a deletion, which must say what it selects.
+func (r *request) order(keys ...string) (body, selection.TaskRequest, error) {
+	b, o, err := r.parseOrder(keys...)
+	if err == nil && !b.has("select") {
+		err = badRequest(`select is missing; "select":{} means all messages`)
+	}
+	return b, o, err
+}
+
+// parseOrder parses the body that starts a task, which may have the given additional keys.
+func (r *request) parseOrder(keys ...string) (b body, o selection.TaskRequest, err error) {
 	o.VHost, o.Queue = r.path["vhost"], r.path["name"]
 	if b, o.Select, err = r.parseSelection(append(keys, "rate", "dry_run")...); err != nil {
 		return nil, o, err
-	}
-	if !b.has("select") {
-		return nil, o, badRequest(`select is missing; "select":{} means all messages`)
 	}
 	rate, err := b.number("rate")
 	if err != nil || b.has("rate") && rate < 1 {
@@ -202,12 +239,15 @@ func (r *request) order(keys ...string) (b body, o selection.TaskRequest, err er
 }
 
 func (r *request) startTask(o selection.TaskRequest) (any, error) {
-	t, err := admin.StartMessageTask.Ask(r.Context(), r.node(), o)
+	t, err := admin.StartTask(r.Context(), r.node(), o)
 	return t, messageFault(err)
 }
 
 func (r *request) deleteSelected() (any, error) {
-	_, o, err := r.order()
+	b, o, err := r.order("for_good")
+	if err == nil {
+		o.ForGood, err = b.flag("for_good")
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -237,5 +237,8 @@ func (a deletedAdmin) forget(ctx context.Context, c admin.DeletedSelector) (rows
 		}
 		a.n.Removals.Record(removal)
 	}
+	if found[0].queue == nil {
+		return rows, a.forgetRemovedOfVHost(ctx, c.VHost, found[0].tombstone.Deletion.At)
+	}
 	return rows, nil
 }

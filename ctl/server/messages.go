@@ -18,6 +18,7 @@ import (
 	"warren/dataplane/broker/queues/messageadmin"
 	"warren/dataplane/door"
 	"warren/dataplane/queue/selection"
+	"warren/metadata/base/clock"
 	"warren/metadata/state"
 )
 
@@ -36,6 +37,13 @@ func (a messageAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.HandleRows(admin.SearchMessages, a.search),
 		admin.HandleChangingQuery(admin.StartMessageTask, a.start),
+		admin.HandleRows(admin.SearchRemoved, a.search),
+		admin.HandleChangingQuery(admin.StartReplay, a.start),
+		admin.HandleChangingQuery(admin.ForgetRemoved, a.forget),
+		admin.HandleQuery(admin.DescribeKept, func(ctx context.Context, r admin.RecentRemoval) (selection.Kept, error) {
+			kept, err := a.n.Triage.Kept(ctx, r.VHost, r.Queue, r.Cause, r.Age)
+			return kept, triageRefusal(err)
+		}),
 		// the HTTP route writes the audit log
 		admin.HandleQuery(admin.MoveMessages, func(ctx context.Context, o selection.TaskRequest) (selection.Task, error) {
 			t, err := a.n.Triage.Do(ctx, o, a.operator(ctx, o), admin.MaxMoveDuration)
@@ -68,6 +76,11 @@ func triageRefusal(err error) error {
 
 // search runs one step of a search in a queue. A body that is too large for one row follows in further rows.
 func (a messageAdmin) search(ctx context.Context, s selection.Search, row func(admin.SearchResultPart) error) error {
+	if s.Removed != nil && s.From.Began == 0 {
+		if err := a.catchUpForRemoved(ctx); err != nil {
+			return err
+		}
+	}
 	found, err := a.n.Triage.Search(ctx, s)
 	if err != nil {
 		return triageRefusal(err)
@@ -85,6 +98,27 @@ func (a messageAdmin) search(ctx context.Context, s selection.Search, row func(a
 		}
 	}
 	return err
+}
+
+// catchUpForRemoved precedes a command on removed messages. A node that is cut off from its cluster knows neither the newest orders to
+// forget, nor whether its copies have missed removals.
+func (a messageAdmin) catchUpForRemoved(ctx context.Context) error { return refusal(a.n.CatchUp(ctx)) }
+
+func (a messageAdmin) forget(ctx context.Context, r selection.Forget) (selection.Forgotten, error) {
+	if err := a.catchUpForRemoved(ctx); err != nil {
+		return selection.Forgotten{}, err
+	}
+	out, err := a.n.Triage.Forget(ctx, r, a.operator(ctx, selection.TaskRequest{VHost: r.VHost, Queue: r.Queue, Login: r.Login}))
+	return out, triageRefusal(err)
+}
+
+// forgetRemovedOfVHost completes the destruction of a virtual host; see messageadmin.Service.ForgetVHost.
+func (a *adapter) forgetRemovedOfVHost(ctx context.Context, vhost string, until clock.Even) error {
+	if err := a.n.Triage.ForgetVHost(ctx, vhost, until); err != nil {
+		return admin.Errorf(admin.CodeUnavailable, "vhost '%s' is destroyed, but removed messages of its earlier queues may still be kept (%v); "+
+			"'warren messages count --removed any --by queue' lists them, and 'warren messages forget' erases them", vhost, err)
+	}
+	return nil
 }
 
 // operator names who has ordered a task, and lets the task write to the cluster's history.
@@ -106,6 +140,11 @@ func (a messageAdmin) operator(ctx context.Context, o selection.TaskRequest) mes
 
 // start begins a task in the background, and returns its status when it has ended, or else after a second.
 func (a messageAdmin) start(ctx context.Context, o selection.TaskRequest) (selection.Task, error) {
+	if o.Removed != nil {
+		if err := a.catchUpForRemoved(ctx); err != nil {
+			return selection.Task{}, err
+		}
+	}
 	if o.DeclareTarget && o.Destination != nil && rights.FromContext(ctx) == nil {
 		if err := a.prepareTarget(ctx, o.VHost, o.Queue, o.Destination.To); err != nil {
 			return selection.Task{}, err
@@ -147,8 +186,8 @@ func (a messageAdmin) declareQueue(ctx context.Context, vhost string, d door.Que
 	return err
 }
 
-// tasks lists or cancels the tasks that move or delete messages, on all nodes that are up. A cancellation fails if a node that may have the
-// task does not answer.
+// tasks lists or cancels the tasks that move, delete or replay messages, on all nodes that are up. A cancellation fails if a node that may
+// have the task does not answer.
 func (a messageAdmin) tasks(
 	ctx context.Context, request admin.List[admin.TaskQuery, selection.Task], q admin.TaskQuery,
 ) (all []selection.Task, silence error) {
@@ -158,8 +197,10 @@ func (a messageAdmin) tasks(
 	if q.Local || q.ID != "" && len(all) > 0 {
 		return all, nil
 	}
-	if _, err := a.queue(q.VHost, q.Queue); err != nil && q.ID == "" {
-		return nil, err
+	// The replay of a deleted queue's messages has no queue. The other nodes would show it to any user.
+	_, missing := a.queue(q.VHost, q.Queue)
+	if user := rights.FromContext(ctx); missing != nil && q.ID == "" && user != nil && !user.Has(rights.Administrator) {
+		return nil, missing
 	}
 	ctx, cancel := context.WithTimeout(ctx, q.Wait+taskListTimeout)
 	defer cancel()
@@ -184,6 +225,9 @@ func (a messageAdmin) tasks(
 	}
 	asking.Wait()
 	slices.SortStableFunc(all, func(a, b selection.Task) int { return cmp.Compare(a.Began, b.Began) })
+	if missing != nil && q.ID == "" && len(all) == 0 {
+		return nil, missing
+	}
 	// A silent node does not matter if the task with the given ID was found, or if the request only lists a queue's tasks.
 	if q.ID != "" && len(all) > 0 || q.ID == "" && !cancels {
 		return all, nil

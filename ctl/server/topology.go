@@ -40,7 +40,11 @@ func (a topologyAdmin) handlers() []admin.Handler {
 			return a.propose(ctx, &state.Protect{Vhost: p.VHost, Queue: p.Queue, On: p.On})
 		}),
 		admin.HandleAction(admin.DeleteVHost, func(ctx context.Context, v admin.VHostDeletion) error {
-			return accessRefusal(a.n.DeleteVHost(ctx, &state.DeleteVhost{Name: v.Name, Permanent: v.ForGood}, removalActor(ctx)))
+			err := a.n.DeleteVHost(ctx, &state.DeleteVhost{Name: v.Name, Permanent: v.ForGood}, removalActor(ctx))
+			if err != nil || !v.ForGood {
+				return accessRefusal(err)
+			}
+			return a.forgetRemovedOfVHost(ctx, v.Name, 0)
 		}),
 	}
 }

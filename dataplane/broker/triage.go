@@ -7,11 +7,13 @@ import (
 
 // newTriage returns the service with which operators search, move and delete single messages.
 func newTriage(n *Node) *messageadmin.Service {
+	removed := newShelves(n)
+	removed.Register(n.links.HandleCall)
 	return messageadmin.New(messageadmin.Config{
 		Self: n.cfg.Node, Log: n.log, View: n.meta.View, Masters: queuehost.Remote{Caller: n.links}, Clock: n,
 		Alarm:          func() string { return n.Alarms.All().Reason() },
 		Quota:          func(vhost string) string { return n.Quotas.Blocked()[vhost] },
-		MaxMessageSize: n.cfg.MaxMessageSize,
+		MaxMessageSize: n.cfg.MaxMessageSize, Shelves: removed,
 		Present: func() (messageadmin.Incarnation, bool) {
 			inc := n.current.Load()
 			if inc == nil || inc.ctx.Err() != nil {

@@ -292,6 +292,7 @@ func (s *State) releaseKeptQueue(q *Queue, forGood bool) {
 
 // noteDestroyed adds a queue to DestroyedQueues. The list is only appended to, so an Image may share it.
 func (s *State) noteDestroyed(q *Queue) {
+	s.eraseRemovedOf(q)
 	if q.Durable && s.keepsDeleted() {
 		s.destroyed = append(s.destroyed[max(0, len(s.destroyed)-maxDestroyed+1):], q.ID)
 	}

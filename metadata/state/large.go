@@ -152,7 +152,7 @@ func (s *State) Clone() *State {
 	tableUnshare(&c.replays)
 	tableUnshare(&c.tombstones)
 	largeUnshare(&c.tombstoneByQueue)
-	c.destroyed = slices.Clip(s.destroyed)
+	c.destroyed, c.erasures = slices.Clip(s.destroyed), slices.Clip(s.erasures)
 	for i, se := range c.sessions.vals {
 		own := *se
 		own.Done = slices.Clone(se.Done)

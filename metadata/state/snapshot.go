@@ -43,6 +43,7 @@ type snapshot struct {
 	Calendar    clock.Calendar     `msgpack:"calendar,omitempty"`
 	Tombstones  []*Tombstone       `msgpack:"tombstones,omitempty"`
 	Destroyed   []uint64           `msgpack:"destroyed,omitempty"` // see DestroyedQueues
+	Erasures    []Erasure          `msgpack:"erasures,omitempty"`
 }
 
 // Image is the content of a state at one index. Taking it is cheap (the records are shared), and it may be encoded while
@@ -56,7 +57,7 @@ func (s *State) Image() *Image {
 		Exchanges: largeAll(&s.exchanges), Bindings: largeAll(&s.bindings), Policies: tableAll(&s.policies), Operators: tableAll(&s.operatorPolicies),
 		Queues: largeAll(&s.queues), Topics: tableAll(&s.topicPermissions), VhostLimits: tableAll(&s.vhostLimits), UserLimits: tableAll(&s.userLimits),
 		Globals: tableAll(&s.globals), Parameters: tableAll(&s.parameters), Features: s.Features(), LastQueue: s.lastQueue, Forgotten: s.forgotten}}
-	im.snap.Replays, im.snap.Expired = tableAll(&s.replays), s.ExpiredQueues()
+	im.snap.Replays, im.snap.Expired, im.snap.Erasures = tableAll(&s.replays), s.ExpiredQueues(), s.Erasures(0)
 	im.snap.Calendar, im.snap.Tombstones, im.snap.Destroyed = s.calendar, s.Tombstones(), s.DestroyedQueues()
 	for _, se := range s.sessions.vals {
 		c := *se
@@ -157,6 +158,7 @@ func (snap *snapshot) state() *State {
 func (s *State) loadOptionalParts(snap *snapshot) {
 	s.features, s.lastQueue, s.forgotten = snap.Features, snap.LastQueue, snap.Forgotten
 	s.expired, s.destroyed, s.calendar = slices.Clip(snap.Expired), slices.Clip(snap.Destroyed), snap.Calendar
+	s.erasures = slices.Clip(snap.Erasures)
 	for _, t := range snap.Tombstones {
 		s.putTombstone(t)
 	}

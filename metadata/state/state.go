@@ -35,7 +35,8 @@ type State struct {
 	expired          []uint64                  // see ExpiredQueues
 	calendar         clock.Calendar
 	tombstones       table[uint64, *Tombstone]
-	destroyed        []uint64 // see DestroyedQueues
+	destroyed        []uint64  // see DestroyedQueues
+	erasures         []Erasure // see Erasures
 
 	// The fields below are derived from those above, and are not in snapshots.
 	bindingsTo largeTable[string, *Binding] // vhost, kind, destination, source, routing key, arguments

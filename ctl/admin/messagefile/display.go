@@ -20,7 +20,7 @@ type DisplayMessage struct {
 	ID           string    `json:"id"`
 	Position     uint64    `json:"position"`
 	State        string    `json:"state"`
-	Arrived      string    `json:"arrived"`
+	Arrived      string    `json:"arrived,omitempty"`
 	Age          int64     `json:"age"`                    // seconds
 	AtLeast      bool      `json:"age_at_least,omitempty"` // Age is only a lower bound
 	Reason       string    `json:"reason"`                 // why the message was dead-lettered, if it was
@@ -37,6 +37,12 @@ type DisplayMessage struct {
 	// 1.0 see.
 	Value  *string           `json:"amqp10_value,omitempty"`
 	AMQP10 map[string]string `json:"amqp10_properties,omitempty"`
+	// A removed message has these fields in place of Arrived, and its Age counts from its removal.
+	Queue     string     `json:"queue,omitempty"`
+	Removed   string     `json:"removed,omitempty"`
+	Removal   string     `json:"removal,omitempty"` // the cause
+	Replayed  *bool      `json:"replayed,omitempty"`
+	RemovedAt clock.Real `json:"-"`
 	// Cut is true if Payload is only the beginning of the body.
 	Cut bool `json:"-"`
 }
@@ -48,6 +54,10 @@ func Show(found *selection.StepResult, hit *selection.Hit) (s DisplayMessage, er
 		ID: found.ID(hit).String(), Position: hit.Seq, State: hit.State.String(), Arrived: timeText(c.Arrived), Age: c.Age, AtLeast: c.AtLeast,
 		Reason: hit.Death.Reason, Source: hit.Death.Queue, Redelivered: c.Redelivered, Returns: c.Returns, Exchange: c.Exchange,
 		RoutingKey: c.RoutingKey, PayloadBytes: hit.Size, Cut: int64(len(c.Body)) < hit.Size, AMQP10: convert.AMQP10OnlyProperties(c.Properties),
+	}
+	if found.Removed != nil {
+		s.State, s.Arrived, s.Removed, s.RemovedAt = "removed", "", s.Arrived, c.Arrived
+		s.Queue, s.Removal, s.Replayed = found.Removed.Queue.Name, c.Removal.String(), new(c.Replayed)
 	}
 	if value, ok := amqp10text.Body(c.Properties, c.Body); ok {
 		s.Value = &value

@@ -72,7 +72,11 @@ func (t *text) UnmarshalJSON(b []byte) error {
 
 // Append appends a message to b as one line of an export.
 func Append(b []byte, id selection.ID, c *selection.Content) []byte {
-	b = fmt.Appendf(b, `{"id":"%s","arrived":"%s","exchange":`, id, timeText(c.Arrived))
+	if c.Removal != 0 {
+		b = fmt.Appendf(b, `{"id":"%s","removed":"%s","removal":"%s","exchange":`, id, timeText(c.Arrived), c.Removal)
+	} else {
+		b = fmt.Appendf(b, `{"id":"%s","arrived":"%s","exchange":`, id, timeText(c.Arrived))
+	}
 	b = appendText(append(appendText(b, c.Exchange), `,"routing_key":`...), c.RoutingKey)
 	b = appendProperties(append(b, `,"properties":`...), c.Properties)
 	if differs := convert.Differences(c.Properties); len(differs) > 0 {
@@ -119,12 +123,13 @@ const byteOrderMark = "\uFEFF"
 // Parse reads a message from one line of an export. Only the body is required.
 func Parse(line []byte) (c selection.Content, err error) {
 	var l struct {
-		ID, Arrived string
-		Exchange    text
-		RoutingKey  text `json:"routing_key"`
-		Properties  map[string]json.RawMessage
-		Body        *text
-		Differs     []text `json:"amqp10_differs"`
+		ID, Arrived      string
+		Removed, Removal string
+		Exchange         text
+		RoutingKey       text `json:"routing_key"`
+		Properties       map[string]json.RawMessage
+		Body             *text
+		Differs          []text `json:"amqp10_differs"`
 	}
 	if !utf8.Valid(line) {
 		return c, errors.New(`it is not UTF-8; write other bytes as {"base64":"…"}`)

@@ -9,6 +9,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Death says in which queue and why a message was last dead-lettered, and the exchange and routing key that it had there.
@@ -44,6 +45,8 @@ func name(v any) string {
 // content is a message that a search examines. Its properties and its x-death header are decoded only on demand.
 type content struct {
 	message.Message
+	queue        string // set only for a removed message, like removal
+	removal      backingqueue.Cause
 	editor       *property.Editor
 	cachedDeath  Death
 	deathDecoded bool
@@ -105,13 +108,16 @@ func displayValue(v any) any {
 	return v
 }
 
-// Facet is a property by which messages are grouped when they are counted: reason, source, routing_key or header:NAME.
+// Facet is a property by which messages are grouped when they are counted: reason, source, routing_key or header:NAME. Removed
+// messages also have the facets removal and queue.
 type Facet string
 
 const mostFacets = 4
 
-// ParseFacets checks the names of facets.
-func ParseFacets(names []string) (all []Facet, _ error) {
+func (f Facet) isOfContent() bool { return f != "removal" && f != "queue" }
+
+// ParseFacets checks the names of facets, for a queue's messages or for removed ones.
+func ParseFacets(names []string, ofRemoved bool) (all []Facet, _ error) {
 	if len(names) > mostFacets {
 		return nil, fmt.Errorf("it takes at most %d names", mostFacets)
 	}
@@ -121,6 +127,11 @@ func ParseFacets(names []string) (all []Facet, _ error) {
 		case n == "routing-key":
 			n = "routing_key"
 		case n == "reason", n == "source", n == "routing_key", ofHeader && name(header) != "":
+		case !Facet(n).isOfContent() && !ofRemoved:
+			return nil, fmt.Errorf("only removed messages can be counted by %s", n)
+		case !Facet(n).isOfContent():
+		case ofRemoved:
+			return nil, fmt.Errorf("it takes removal, queue, reason, source, routing-key and header:NAME, not %.80q", n)
 		default:
 			return nil, fmt.Errorf("it takes reason, source, routing-key and header:NAME, not %.80q", n)
 		}
@@ -132,6 +143,10 @@ func ParseFacets(names []string) (all []Facet, _ error) {
 // of returns the facet's value for a message.
 func (f Facet) of(c *content) string {
 	switch f {
+	case "removal":
+		return c.removal.String()
+	case "queue":
+		return c.queue
 	case "reason":
 		return c.death().Reason
 	case "source":

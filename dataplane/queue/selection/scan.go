@@ -17,7 +17,7 @@ import (
 const (
 	StepMessages    = 1 << 14
 	StepBytes       = 8 << 20
-	contentOverhead = 256 // bytes counted towards StepBytes for each Content, besides its data
+	ContentOverhead = 256 // bytes counted towards StepBytes for each Content, besides its data
 )
 
 // SearchBound, the search's horizon, limits a search to the messages that the queue had when the search began: those at positions below End
@@ -53,6 +53,11 @@ type Step struct {
 	Skip     int         `msgpack:"k"` // messages to pass over first
 	// InDeliveryOrder asks for the ready messages in the order in which consumers would get them, after Skip of them.
 	InDeliveryOrder bool `msgpack:"u"`
+}
+
+// ReadsContent reports whether the step has to read the messages that it examines.
+func (s *Step) ReadsContent() bool {
+	return s.Detail >= Deaths || slices.ContainsFunc(s.By, Facet.isOfContent) || s.Select.needsContent()
 }
 
 // State says whether a message is ready, or else why not.
@@ -93,6 +98,9 @@ type Content struct {
 	Arrived     clock.Real `msgpack:"t"`
 	Age         int64      `msgpack:"a"` // seconds
 	AtLeast     bool       `msgpack:"l"` // the message may be older than Age
+	// Removal is set for a removed message, whose Arrived and Age refer to its removal. Replayed says that a replay has brought it back.
+	Removal  backingqueue.Cause `msgpack:"c,omitempty"`
+	Replayed bool               `msgpack:"p,omitempty"`
 }
 
 // StepResult answers a Step. The next step begins after the position After, with the remaining Skip.
@@ -112,6 +120,8 @@ type StepResult struct {
 	Recoverable int `msgpack:"g,omitempty"`
 	// RetryReason, if not empty, says why the master cannot answer now.
 	RetryReason string `msgpack:"l"`
+	// Removed is set in a search through removed messages.
+	Removed *RemovedProgress `msgpack:"r,omitempty"`
 }
 
 // ID returns the ID of one of the hits.
@@ -125,6 +135,18 @@ type Copy struct {
 	Calendar clock.Calendar
 	// Stream is set if the queue is a stream, in which a message's Expiry holds the time of its arrival.
 	Stream bool
+	// RemovalOf is set instead of Arrivals if the Cursor has the removed messages of the queue Name. Their ages count from their removal.
+	RemovalOf func(seq uint64) (backingqueue.Cause, clock.Even)
+	Name      string
+}
+
+// arrivalOf returns from when the age of a message counts and, for a removed message, the cause of its removal.
+func (c *Copy) arrivalOf(seq uint64, now clock.Even) (ages.Arrival, backingqueue.Cause) {
+	if c.RemovalOf == nil {
+		return c.Arrivals.Of(seq, now), 0
+	}
+	cause, at := c.RemovalOf(seq)
+	return ages.Arrival{From: at, To: at}, cause
 }
 
 // SameEpoch reports whether the epoch in a message's ID matches the epoch that a copy has for its position. A copy forgets the oldest
@@ -201,7 +223,7 @@ func (s *scan) holds(id ID) bool {
 // examine tests the message at seq against the selection, and adds it to the hits or the tally if it matches.
 func (s *scan) examine(seq uint64) error {
 	step, now := s.step, s.step.Horizon.Time
-	arrival := s.Arrivals.Of(seq, now)
+	arrival, removal := s.arrivalOf(seq, now)
 	// A queue's arrival times are known without reading the message, so the age is tested first. A stream's are in the messages.
 	if !s.Stream && !step.Select.matchesAge(arrival, now) {
 		return nil
@@ -213,7 +235,7 @@ func (s *scan) examine(seq uint64) error {
 	if s.Stream {
 		arrival = ages.Arrival{From: e.Message.Expiry, To: e.Message.Expiry}
 	}
-	c := content{Message: e.Message}
+	c := content{Message: e.Message, queue: s.Name, removal: removal}
 	if !step.Select.matchesAge(arrival, now) {
 		return nil
 	}
@@ -239,11 +261,12 @@ func (s *scan) examine(seq uint64) error {
 		hit.Death = c.death()
 	}
 	if step.Detail == Contents { // the fields are copied, or each hit would keep a whole read buffer in memory
-		s.bytes += contentOverhead + 2*(len(c.Exchange)+len(c.RoutingKey))
+		s.bytes += ContentOverhead + 2*(len(c.Exchange)+len(c.RoutingKey))
 		hit.Content = &Content{
 			Exchange: c.Exchange, RoutingKey: c.RoutingKey, Properties: bytes.Clone(c.Properties),
 			Body:        bytes.Clone(c.Body[:min(len(c.Body), max(step.Truncate, 0))]),
 			Redelivered: e.Delivered, Arrived: s.Calendar.Real(arrival.Since()), Age: age, AtLeast: arrival.IsLowerBound(),
+			Removal: removal,
 		}
 	}
 	if len(s.found.Hits) == cap(s.found.Hits) { // append would grow it in many small steps
@@ -255,7 +278,7 @@ func (s *scan) examine(seq uint64) error {
 
 // read reads a message, or only its size if the step needs nothing else.
 func (s *scan) read(seq uint64) (e backingqueue.Entry, size int64, held bool, err error) {
-	if s.Stream || s.step.Detail >= Deaths || len(s.step.By) > 0 || s.step.Select.needsContent() {
+	if s.Stream || s.step.ReadsContent() {
 		e, held, err = s.Cursor.Get(seq)
 		s.bytes += len(e.Message.Body) + len(e.Message.Properties)
 		return e, int64(len(e.Message.Body)), held, err

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Search is an operator's request to list or count the selected messages of a queue.
@@ -15,6 +16,10 @@ type Search struct {
 	By       []Facet     `msgpack:"by"`       // the properties by which counts are grouped
 	Truncate int         `msgpack:"truncate"` // the most bytes to return of each body
 	Horizon  SearchBound `msgpack:"horizon"`  // excludes newer messages; as the previous step has returned it
+	// Removed, if it is set, selects removed messages instead, and From takes the place of Horizon. An empty Queue then stands for all
+	// queues of the virtual host.
+	Removed *Removals     `msgpack:"removed,omitempty"`
+	From    RemovedCursor `msgpack:"from,omitempty"`
 }
 
 // TaskRequest is an operator's request to move the selected messages of a queue, or to delete them if Destination is nil.
@@ -31,6 +36,12 @@ type TaskRequest struct {
 	DeclareTarget bool `msgpack:"declare_target,omitempty"`
 	// Login is the user who runs the tool, as the tool itself reports it.
 	Login string `msgpack:"login"`
+	// ForGood has a deletion end with forgetting all messages that the queue has removed.
+	ForGood bool `msgpack:"for_good,omitempty"`
+	// Removed, if it is set, asks for a replay of removed messages, into Destination.To or else into Queue. Again includes the messages
+	// that were replayed before.
+	Removed *Removals `msgpack:"removed,omitempty"`
+	Again   bool      `msgpack:"again,omitempty"`
 }
 
 // The states of a Task.
@@ -47,7 +58,7 @@ type Task struct {
 	Node   string `msgpack:"node" json:"node"`
 	VHost  string `msgpack:"vhost" json:"vhost"`
 	Queue  string `msgpack:"queue" json:"queue"`
-	Verb   string `msgpack:"verb" json:"verb"` // move or delete
+	Verb   string `msgpack:"verb" json:"verb"` // move, delete or replay
 	To     string `msgpack:"to" json:"to,omitempty"`
 	DryRun bool   `msgpack:"dry_run" json:"dry_run"`
 	By     string `msgpack:"by" json:"by"`
@@ -69,6 +80,8 @@ type Task struct {
 	OverflowRefused bool `msgpack:"spared,omitempty" json:"needs_allow_overflow,omitempty"`
 	// MoreAsText counts the unselected messages that would match with Selection.Decoded.
 	MoreAsText int `msgpack:"more_as_text,omitempty" json:"more_as_text,omitempty"`
+	// Caveats says which removed messages a replay may have missed.
+	Caveats Caveats `msgpack:"caveats,omitempty" json:"caveats,omitzero"`
 }
 
 // MarshalJSON implements json.Marshaler. The causes are always a list, though an empty one arrives from another node as nil.
@@ -86,8 +99,11 @@ type Cause struct {
 	Messages int    `msgpack:"messages" json:"messages"`
 }
 
-// HeldByConsumer is the text of a Cause, for which the command and the console have advice.
-const HeldByConsumer = "held by a consumer"
+// These are the texts of the causes for which the command or the console has advice.
+const (
+	HeldByConsumer = "held by a consumer"
+	ReplayedBefore = "replayed before"
+)
 
 const mostCauses = 20
 
@@ -106,10 +122,11 @@ func (t *Task) AddCause(messages int, text string) {
 
 // Summary says what became of the messages: "3 moved, 0 skipped, 1 failed".
 func (t *Task) Summary() string {
+	done := strings.TrimSuffix(t.Verb, "e") + "ed"
 	if t.DryRun {
-		return fmt.Sprintf("%d would be %sd, %d would be skipped, %d would fail", t.Done, t.Verb, t.Skipped, t.Failed)
+		return fmt.Sprintf("%d would be %s, %d would be skipped, %d would fail", t.Done, done, t.Skipped, t.Failed)
 	}
-	text := fmt.Sprintf("%d %sd, %d skipped, %d failed", t.Done, t.Verb, t.Skipped, t.Failed)
+	text := fmt.Sprintf("%d %s, %d skipped, %d failed", t.Done, done, t.Skipped, t.Failed)
 	if t.Uncertain > 0 {
 		text += fmt.Sprintf(", %d uncertain", t.Uncertain)
 	}

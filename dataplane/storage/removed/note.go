@@ -213,14 +213,20 @@ func (s *Shelf) readNotes(f *file, sh *share) (notes []*note, _ error) {
 type Forget struct {
 	// Number grows with each order.
 	Number uint64 `msgpack:"i"`
-	// Queue selects one queue. Without an ID it selects all queues of the name, and without a name all queues of the virtual host.
+	// Queue selects one queue by its ID alone, all queues of a name in a virtual host, or without a name all queues of the virtual host.
 	Queue Queue      `msgpack:"q"`
 	Until clock.Even `msgpack:"t"`
 }
 
-// forgottenUntil returns the time up to which the removals of a queue are forgotten. The caller holds s.work.
-func (s *Shelf) forgottenUntil(q Queue) clock.Even {
-	return max(s.forgotten[q], s.forgotten[Queue{VHost: q.VHost, Name: q.Name}], s.forgotten[Queue{VHost: q.VHost}])
+// Forgotten has the latest Forget.Until for each Forget.Queue.
+type Forgotten map[Queue]clock.Even
+
+// Until returns the time up to which the removals of a queue are forgotten.
+func (f Forgotten) Until(q Queue) clock.Even {
+	return max(f[Queue{ID: q.ID}], f[Queue{VHost: q.VHost, Name: q.Name}], f[Queue{VHost: q.VHost}])
 }
+
+// forgottenUntil is Forgotten.Until for the orders that the Shelf knows. The caller holds s.work.
+func (s *Shelf) forgottenUntil(q Queue) clock.Even { return s.forgotten.Until(q) }
 
 func (s *Shelf) isForgotten(n *note) bool { return n.When.From <= s.forgottenUntil(n.Queue) }

@@ -50,6 +50,9 @@ type Message struct {
 	at    extent
 }
 
+// RecordSize is how many bytes a Read of the message fetches.
+func (m *Message) RecordSize() int64 { return m.at.Size }
+
 // messages appends the messages of a note in a file.
 func (n *note) messages(f *file, all []Message) []Message {
 	all = slices.Grow(all, n.Where.Len())
@@ -109,6 +112,26 @@ func (v *View) Queues(vhost, name string) []Queue {
 		add(g.Queue, g.Gap.When.Until)
 	}
 	return slices.SortedFunc(maps.Values(found), func(a, b Queue) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+// Estimate returns an upper bound of the selected messages in the queues of a virtual host, and the time of the newest removal for any
+// cause. A name selects the queues of that name. It reads no notes.
+func (v *View) Estimate(vhost, name string, causes backingqueue.Causes, when Interval) (messages int, newest clock.Even) {
+	s := v.shelf
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, f := range s.files {
+		for _, sh := range f.shares {
+			if sh.queue.VHost != vhost || name != "" && sh.queue.Name != name {
+				continue
+			}
+			newest = max(newest, sh.when.Until)
+			if sh.causes&causes != 0 && sh.when.Overlaps(when) {
+				messages += sh.messages
+			}
+		}
+	}
+	return messages, newest
 }
 
 // List returns the first selected messages behind a position, in their order. Fewer than limit means that there are no more. It reads only

@@ -74,7 +74,7 @@ type Shelf struct {
 	savedAt, notedAt  clock.Even // when STATE and the pending notes were last written
 	expiredAt         clock.Even // when the shares and the periods were last checked for their age
 	stateFile         recordLog
-	forgotten         map[Queue]clock.Even
+	forgotten         Forgotten
 	lastForget        uint64
 	gathering         *file
 	replayed          replayed
@@ -87,7 +87,7 @@ type Shelf struct {
 func Open(o Options) *Shelf {
 	s := &Shelf{
 		o: o, wake: make(chan struct{}, 1), files: map[record.Key]*file{}, periods: map[backingqueue.ID][]period{},
-		gaps: map[shareID]queueGap{}, forgotten: map[Queue]clock.Even{},
+		gaps: map[shareID]queueGap{}, forgotten: Forgotten{},
 		stateFile: recordLog{fs: o.FS, path: path.Join(o.Dir, "STATE")},
 		replayed:  replayed{log: recordLog{fs: o.FS, path: path.Join(o.Dir, "REPLAYED")}},
 	}

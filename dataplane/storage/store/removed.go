@@ -115,6 +115,9 @@ func (s *Store) shelve(path string, key record.Key, size int64) bool {
 	return s.shelf.Take(path, key, size, hasRoom)
 }
 
+// IsNearAlarm reports whether the disk is so full that the store would delete a dead file although it has removed messages.
+func (s *Store) IsNearAlarm() bool { return s.roomAboveAlarm() < s.tightMargin() }
+
 // dropJournalFile takes the oldest file, which has no live message, out of the journal.
 func (s *Store) dropJournalFile(id uint32, size int64) error {
 	if !s.shelf.Wants(s.j.KeyOf(id)) {

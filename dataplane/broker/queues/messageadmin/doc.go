@@ -1,4 +1,5 @@
-// Package messageadmin searches, moves, deletes and imports messages for operators. docs/reference/rules/messages.md has the rules that users see.
+// Package messageadmin searches, moves, deletes, imports and replays messages for operators. docs/reference/rules/messages.md has the rules
+// that users see.
 //
 // A task first finds the positions of the selected messages, and then has the queue's master move or delete exactly those positions. A position
 // together with its epoch names one message for ever. So a step can be repeated at any later master, and never touches another message. The node that
@@ -27,6 +28,11 @@
 //
 // After a failover, the task repeats the batch at the new master. If that master lacks a message of the batch, the message was either moved or
 // consumed, and the task counts it as uncertain.
+//
+// # A replay
+//
+// Package shelves finds removed messages on all nodes. A replay treats them as a move treats its hits, but this node publishes each batch
+// itself, and has the nodes mark the confirmed messages (replay.go).
 //
 // # Room
 //

@@ -90,7 +90,10 @@ func (r *run) newRouter(ctx context.Context) (*router, error) {
 	p, err := authoriseRead(ctx, r.q.Vhost, r.q.Name)
 	ro := &router{run: r, principal: p, routes: map[selection.Death]route{}}
 	if r.survey == nil || !r.order.DryRun {
-		r.survey = survey{r.q.ID: nil} // a message that returns to its source has made room there
+		r.survey = survey{}
+		if r.replay == nil {
+			r.survey[r.q.ID] = nil // a message that returns to its source has made room there
+		}
 		// The dead letters of these targets take room that other targets may share, so they are measured at once.
 		for _, name := range r.targetsWithExits {
 			if to, err := r.s.queue(r.q.Vhost, name); err == nil {
@@ -128,10 +131,10 @@ func (r *router) route(ctx context.Context, hit *selection.Hit) (to *state.Queue
 // resolveTarget returns the target queue for a message whose last dead-lettering was d, or the reason why it cannot be moved there.
 func (r *router) resolveTarget(d selection.Death) (_ *state.Queue, obstacle string) {
 	name := r.order.Destination.Target(d)
-	switch name {
-	case "":
+	switch {
+	case name == "":
 		return nil, "no dead letter, so there is no queue to go back to"
-	case r.q.Name:
+	case name == r.q.Name && r.replay == nil:
 		return nil, "died in this same queue"
 	}
 	if refusal, refused := errors.AsType[*door.Error](r.mayPublish(name, d)); refused {
@@ -195,7 +198,7 @@ func (r *router) takeRoom(ctx context.Context, to *state.Queue, size int64) {
 	case r.pause > 0:
 	case room.Take(size), r.order.DryRun && room.HasConsumers: // a dry run assumes that consumers make room
 		st.takeMessage(size)
-	case r.order.DryRun || len(st.exits) > 0:
+	case r.order.DryRun || len(st.exits) > 0 || r.replay != nil:
 		r.recordNoRoom(to, size, room.LimitReason)
 	default: // let the master decide: it may have this message from an interrupted move
 		st.takeMessage(size)
@@ -229,10 +232,16 @@ func (r *router) batch(all []chosen) *selection.Batch {
 		return b
 	}
 	// NoEviction makes a full target refuse the moved messages instead of dropping its oldest ones.
-	b.Destination, b.NoEviction = new(*r.order.Destination), !r.order.AllowOverflow
+	b.Destination, b.NoEviction = new(r.destination()), !r.order.AllowOverflow
 	b.TrimXDeath = r.asPublish() && declare.SettingsFromRecord(all[0].to).DeadLetter
-	if p := r.principal; p != nil && !p.User().MayImpersonate() {
-		b.Destination.User = p.User().Name
-	}
 	return b
+}
+
+// destination returns how the messages are rewritten. They keep another user's user_id only if the operator could publish with it.
+func (r *router) destination() selection.Destination {
+	dest := *r.order.Destination
+	if p := r.principal; p != nil && !p.User().MayImpersonate() {
+		dest.User = p.User().Name
+	}
+	return dest
 }

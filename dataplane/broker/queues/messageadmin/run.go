@@ -22,6 +22,8 @@ import (
 // move.
 const fewestHits = 256
 
+var errStillKept = errors.New("the deleted messages are still kept")
+
 // run carries out one order of an operator. It has the queue's master find the selected messages, and then move or delete exactly those.
 type run struct {
 	s             *Service
@@ -32,6 +34,8 @@ type run struct {
 	began         time.Time
 	until         time.Time // zero: no limit
 	publishStatus func(selection.Task)
+	replay        *replay // nil unless the run replays removed messages
+	release       func()  // ends the claim of a replay
 
 	status           selection.Task
 	troubles         map[uint64]*targetTrouble // by the ID of the target queue
@@ -53,9 +57,25 @@ type chosen struct {
 // default exchange.
 func (r *run) asPublish() bool { return r.order.Destination != nil && r.order.Destination.AsPublish }
 
+// carryOut does all that the order asks for.
+func (r *run) carryOut(ctx context.Context) error {
+	defer r.release()
+	if r.replay != nil {
+		return passing(r.searchAndReplay(ctx))
+	}
+	err := r.searchAndApply(ctx)
+	if t := &r.status; r.order.ForGood && !t.DryRun && t.Done+t.Uncertain > 0 { // also after a cancellation
+		_, errOfForget := r.s.Forget(r.up.Context, selection.Forget{VHost: r.q.Vhost, Queue: r.q.Name, Implied: true}, r.by)
+		if errOfForget != nil {
+			return fmt.Errorf("%w; erase them with 'warren messages forget' (%v)", errStillKept, errOfForget)
+		}
+	}
+	return err
+}
+
 // runToEnd runs the order to its end, and then records and reports the final status.
 func (r *run) runToEnd(ctx context.Context) error {
-	err, t := r.searchAndApply(ctx), &r.status
+	err, t := r.carryOut(ctx), &r.status
 	if r.recoverable > 0 {
 		t.AddCause(r.recoverable, "not examined: the queue lacks them, and another copy may still bring them back")
 	}
@@ -63,7 +83,7 @@ func (r *run) runToEnd(ctx context.Context) error {
 	switch refusal, refused := errors.AsType[*door.Error](err); {
 	case err == nil:
 		t.State = selection.Finished
-	case errors.Is(context.Cause(ctx), errCancelled):
+	case errors.Is(context.Cause(ctx), errCancelled) && !errors.Is(err, errStillKept):
 		t.State = selection.Cancelled
 	case r.up.Context.Err() != nil:
 		t.State, note = selection.Aborted, fmt.Sprintf("node %s has stopped serving", t.Node)
@@ -90,7 +110,9 @@ func (r *run) runToEnd(ctx context.Context) error {
 // recordInHistory writes the task and its outcome to the log and to the operator's history.
 func (r *run) recordInHistory(outcome string) {
 	what := fmt.Sprintf("deletion of messages from queue '%s'", r.q.Name)
-	if dest := r.order.Destination; dest != nil && dest.To != "" {
+	if dest := r.order.Destination; r.replay != nil {
+		what = fmt.Sprintf("replay of the removed messages of queue '%s' to '%s'", r.q.Name, dest.To)
+	} else if dest != nil && dest.To != "" {
 		what = fmt.Sprintf("move of messages from queue '%s' to '%s'", r.q.Name, dest.To)
 	} else if dest != nil {
 		what = fmt.Sprintf("move of messages from queue '%s' back to their sources", r.q.Name)
@@ -107,7 +129,7 @@ func (r *run) reportProgress(note string) {
 		r.startRecorded = true
 		r.recordInHistory("began")
 	}
-	t.Note, t.Causes = note, slices.Clone(t.Causes)
+	t.Note, t.Causes, t.Caveats.Unknown = note, slices.Clone(t.Causes), slices.Clone(t.Caveats.Unknown)
 	r.publishStatus(t)
 }
 
@@ -115,9 +137,11 @@ func (r *run) reportProgress(note string) {
 func (r *run) nextBatchSize() int {
 	t, most := &r.status, selection.StepMessages
 	used := t.Done + t.Uncertain
-	if !r.asPublish() {
+	switch {
+	case r.replay != nil: // a second replay goes on behind the messages of the first
+	case !r.asPublish():
 		used += t.Skipped
-	} else if r.order.Destination.To != "" { // the later messages have the same destination
+	case r.order.Destination.To != "": // the later messages have the same destination
 		used += t.Failed
 	}
 	if r.order.Select.Limit > 0 {
@@ -200,7 +224,7 @@ func (r *run) applyToHits(ctx context.Context, found *selection.StepResult) erro
 		var undone []chosen
 		if r.order.DryRun {
 			r.status.Done += len(batch)
-		} else if err := r.s.changeUnlessSealed(func() (err error) { undone, err = r.settleAtMaster(ctx, batch, router); return err }); err != nil {
+		} else if err := r.s.changeUnlessSealed(func() (err error) { undone, err = r.apply(ctx, batch, router); return err }); err != nil {
 			return err
 		} else if len(undone) > 0 {
 			open = append(undone, open...)
@@ -217,14 +241,25 @@ func (r *run) applyToHits(ctx context.Context, found *selection.StepResult) erro
 	return ctx.Err()
 }
 
-// await waits for the rate limit, and for the end of an alarm. A quota does not hold up a move, because a move adds no bytes, and is how
-// dead letters that fill the quota get to their consumers.
+// apply moves, deletes or replays a batch, and returns the messages that it has not begun.
+func (r *run) apply(ctx context.Context, batch []chosen, router *router) (undone []chosen, _ error) {
+	if r.replay != nil {
+		return nil, r.replayBatch(ctx, batch, router)
+	}
+	return r.settleAtMaster(ctx, batch, router)
+}
+
+// await waits for the rate limit, and for the end of an alarm. A quota holds up a replay but not a move, because a move adds no bytes,
+// and is how dead letters that fill the quota get to their consumers.
 func (r *run) await(ctx context.Context) error {
 	if wait := time.Until(r.nextBatchAt); wait > 0 {
 		retry.Sleep(ctx, wait)
 	}
 	for r.order.Destination != nil && !r.order.DryRun && ctx.Err() == nil {
 		why := r.s.cfg.Alarm()
+		if why == "" && r.replay != nil {
+			why = r.s.cfg.Quota(r.q.Vhost)
+		}
 		if why == "" {
 			break
 		}

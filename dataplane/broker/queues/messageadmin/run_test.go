@@ -202,7 +202,7 @@ func TestTasksAreBoundedAndForgotten(t *testing.T) {
 		for range mostRunning {
 			d.begin(toA)
 		}
-		if _, err := d.try(toA); !strings.Contains(fmt.Sprint(err), "runs 8 moves and deletions for the tools already") {
+		if _, err := d.try(toA); !strings.Contains(fmt.Sprint(err), "runs 8 moves, deletions and replays for the tools already") {
 			t.Errorf("one task too many: %v", err)
 		}
 		d.permit(".*", ".*")

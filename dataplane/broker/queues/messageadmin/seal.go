@@ -27,5 +27,5 @@ func (s *Service) changeUnlessSealed(f func() error) error {
 	return f()
 }
 
-// Idle reports whether no batch of a move, a deletion or an import is under way.
+// Idle reports whether no batch of a move, a deletion, a replay or an import is under way.
 func (s *Service) Idle() bool { return s.changesInProgress.Load() == 0 }

@@ -31,10 +31,10 @@ const (
 
 var errCancelled = errors.New("cancelled")
 
-// task is a move or deletion that this node is carrying out, or has finished.
+// task is a move, deletion or replay that this node is carrying out, or has finished.
 type task struct {
 	owner  string
-	queue  uint64
+	queue  uint64 // 0 for a replay from a name that no queue has
 	cancel context.CancelCauseFunc
 	done   chan struct{}
 
@@ -53,6 +53,9 @@ type Operator struct {
 
 // prepare validates an order and returns its run. It refuses an order that cannot have any effect.
 func (s *Service) prepare(ctx context.Context, o selection.TaskRequest, by Operator) (*run, error) {
+	if o.Removed != nil {
+		return s.prepareReplay(ctx, o, by)
+	}
 	q, err := s.open(ctx, o.VHost, o.Queue)
 	switch {
 	case err != nil:
@@ -68,12 +71,11 @@ func (s *Service) prepare(ctx context.Context, o selection.TaskRequest, by Opera
 		return nil, err
 	}
 	o.Select = s.selectionForMaster(q, o.Select)
-	r := &run{s: s, order: o, q: q, by: by, began: time.Now(), troubles: map[uint64]*targetTrouble{}, publishStatus: func(selection.Task) {}}
-	r.status = selection.Task{
-		Node: s.cfg.Self, VHost: q.Vhost, Queue: q.Name, Verb: "delete", DryRun: o.DryRun, By: by.Name, Began: int64(clock.Read(s.cfg.Clock).Real),
-		State: selection.Running, Causes: []selection.Cause{},
+	r, err := s.newRun(o, q, by)
+	if err == nil && o.ForGood {
+		_, err = authorise(ctx, q.Vhost, q.Name, rights.Configure)
 	}
-	if r.up, err = s.currentIncarnation(); err != nil || o.Destination == nil {
+	if err != nil || o.Destination == nil {
 		return r, err
 	}
 	r.status.Verb, r.status.To = "move", o.Destination.To
@@ -83,6 +85,20 @@ func (s *Service) prepare(ctx context.Context, o selection.TaskRequest, by Opera
 	if err == nil && o.Destination.To != "" && !o.Destination.AsPublish {
 		_, err = s.queue(q.Vhost, o.Destination.To)
 	}
+	return r, err
+}
+
+// newRun returns the run of an order on the messages of q, as a deletion.
+func (s *Service) newRun(o selection.TaskRequest, q *state.Queue, by Operator) (r *run, err error) {
+	r = &run{
+		s: s, order: o, q: q, by: by, began: time.Now(), troubles: map[uint64]*targetTrouble{},
+		publishStatus: func(selection.Task) {}, release: func() {},
+	}
+	r.status = selection.Task{
+		Node: s.cfg.Self, VHost: q.Vhost, Queue: q.Name, Verb: "delete", DryRun: o.DryRun, By: by.Name, Began: int64(clock.Read(s.cfg.Clock).Real),
+		State: selection.Running, Causes: []selection.Cause{},
+	}
+	r.up, err = s.currentIncarnation()
 	return r, err
 }
 
@@ -106,6 +122,7 @@ func (s *Service) Start(ctx context.Context, o selection.TaskRequest, by Operato
 	}
 	t, err := s.launch(ctx, r)
 	if err != nil {
+		r.release()
 		return none, err
 	}
 	return s.await(ctx, []*task{t}, wait)[0], nil
@@ -120,7 +137,7 @@ func (s *Service) launch(ctx context.Context, r *run) (*task, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pruneAndCountRunning(t.owner) >= mostRunning {
-		return nil, door.Errorf(door.ResourceError, "%s runs %d moves and deletions for %s already; wait for one, or cancel it", s.cfg.Self, mostRunning, t.owner)
+		return nil, door.Errorf(door.ResourceError, "%s runs %d moves, deletions and replays for %s already; wait for one, or cancel it", s.cfg.Self, mostRunning, t.owner)
 	}
 	life, t.cancel = context.WithCancelCause(life)
 	r.status.ID = s.newID()
@@ -179,7 +196,11 @@ func (s *Service) Tasks(ctx context.Context, q Query) []selection.Task {
 		if q.ID != "" {
 			return t.status.ID != q.ID || t.status.VHost != q.VHost || t.status.Queue != q.Queue
 		}
-		return missing != nil || t.queue != now.ID || t.status.DryRun || q.Cancel && !t.ended.IsZero()
+		isOfQueue := missing == nil && t.queue == now.ID
+		if t.status.Verb == "replay" && mayReadEarlier(rights.FromContext(ctx)) { // it may outlast the queue, or concern an earlier one
+			isOfQueue = t.status.VHost == q.VHost && t.status.Queue == q.Queue
+		}
+		return !isOfQueue || t.status.DryRun || q.Cancel && !t.ended.IsZero()
 	})
 	s.mu.Unlock()
 	for _, t := range chosen {

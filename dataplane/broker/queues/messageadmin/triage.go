@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/bridge/protected"
+	"warren/dataplane/broker/queues/messageadmin/shelves"
 	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/broker/queues/queueproxy"
 	"warren/dataplane/door"
@@ -58,6 +59,7 @@ type Config struct {
 	Log     *slog.Logger
 	View    func(func(*state.State))
 	Masters Masters
+	Shelves *shelves.Cluster
 	Clock   clock.Source
 	// Alarm and Quota say why all publishers are blocked, and why those of a virtual host are; "" if they are not.
 	Alarm          func() string
@@ -67,7 +69,7 @@ type Config struct {
 	Present func() (Incarnation, bool)
 }
 
-// Service searches, moves, deletes and imports messages with the permissions of the context's rights.Principal. Without a principal it acts
+// Service searches, moves, deletes, imports and replays messages with the permissions of the context's rights.Principal. Without one it acts
 // for a command-line tool, which may do everything. Its methods may be called from any goroutine. Refusals are *door.Error; other errors
 // wrap ErrUnavailable.
 type Service struct {
@@ -105,8 +107,8 @@ func (s *Service) currentIncarnation() (Incarnation, error) {
 	return up, nil
 }
 
-// authoriseRead returns the context's principal with its current permissions, or an error if these do not allow it to consume from the queue.
-func authoriseRead(ctx context.Context, vhost, queue string) (*rights.Principal, error) {
+// authoriseVHost returns the context's principal with its current permissions, or an error if these do not allow it into the virtual host.
+func authoriseVHost(ctx context.Context, vhost string) (*rights.Principal, error) {
 	p := rights.FromContext(ctx)
 	if p == nil {
 		return nil, nil
@@ -115,10 +117,43 @@ func authoriseRead(ctx context.Context, vhost, queue string) (*rights.Principal,
 	if err != nil {
 		return nil, door.Errorf(door.AccessRefused, "%v", err)
 	}
-	if err := p.Check(door.PermissionQuery{Kind: door.KindVHost, VHost: vhost}); err != nil {
+	return p, p.Check(door.PermissionQuery{Kind: door.KindVHost, VHost: vhost})
+}
+
+// authorise is authoriseVHost, but also checks a permission on a queue.
+func authorise(ctx context.Context, vhost, queue, permission string) (*rights.Principal, error) {
+	p, err := authoriseVHost(ctx, vhost)
+	if p == nil || err != nil {
 		return nil, err
 	}
-	return p, p.Check(door.PermissionQuery{Kind: door.KindQueue, VHost: vhost, Permission: rights.Read, Name: queue})
+	return p, p.Check(door.PermissionQuery{Kind: door.KindQueue, VHost: vhost, Permission: permission, Name: queue})
+}
+
+// authoriseRead is authorise for consuming from the queue.
+func authoriseRead(ctx context.Context, vhost, queue string) (*rights.Principal, error) {
+	return authorise(ctx, vhost, queue, rights.Read)
+}
+
+// refuseIfAway refuses a virtual host whose messages an adoption has not brought to this cluster yet.
+func (s *Service) refuseIfAway(vhost string) error {
+	away := false
+	s.cfg.View(func(st *state.State) { away, _ = protected.MessageLocation(st, vhost) })
+	if away {
+		return door.Errorf(door.PreconditionFailed, "the messages of vhost '%s' are in the old cluster, or are moving; "+
+			"try again when 'warren adopt status' says that Warren serves it", vhost)
+	}
+	return nil
+}
+
+func refuseIfExclusive(q *state.Queue, p *rights.Principal) error {
+	if q.Exclusive && p != nil {
+		return door.Errorf(door.ResourceLocked, "%s is exclusive: only its connection may read it", nameOf(q))
+	}
+	return nil
+}
+
+func errDown(q *state.Queue) error {
+	return fmt.Errorf("%s is down; see 'rabbitmqctl why', and %w", nameOf(q), ErrUnavailable)
 }
 
 // open finds a queue whose messages the principal may see.
@@ -127,22 +162,17 @@ func (s *Service) open(ctx context.Context, vhost, name string) (*state.Queue, e
 	if err != nil {
 		return nil, err
 	}
-	away := false
-	s.cfg.View(func(st *state.State) { away, _ = protected.MessageLocation(st, vhost) })
-	if away {
-		return nil, door.Errorf(door.PreconditionFailed, "the messages of vhost '%s' are in the old cluster, or are moving; "+
-			"try again when 'warren adopt status' says that Warren serves it", vhost)
+	if err := s.refuseIfAway(vhost); err != nil {
+		return nil, err
 	}
 	q, err := s.queue(vhost, name)
-	switch {
-	case err != nil:
-		return nil, err
-	case q.Exclusive && p != nil:
-		return nil, door.Errorf(door.ResourceLocked, "%s is exclusive: only its connection may read it", nameOf(q))
-	case q.Status == state.QueueDown:
-		return nil, fmt.Errorf("%s is down; see 'rabbitmqctl why', and %w", nameOf(q), ErrUnavailable)
+	if err == nil {
+		err = refuseIfExclusive(q, p)
 	}
-	return q, nil
+	if err == nil && q.Status == state.QueueDown {
+		err = errDown(q)
+	}
+	return q, err
 }
 
 // atMaster repeats attempt until a master of the queue has served it. attempt returns as later why the master cannot answer now, or "" once
@@ -199,6 +229,9 @@ func (s *Service) step(
 
 // Search does one step of a search.
 func (s *Service) Search(ctx context.Context, r selection.Search) (none selection.StepResult, _ error) {
+	if r.Removed != nil {
+		return s.searchRemoved(ctx, r)
+	}
 	q, err := s.open(ctx, r.VHost, r.Queue)
 	if err != nil {
 		return none, err

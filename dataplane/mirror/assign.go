@@ -40,9 +40,11 @@ func (r *Replica) Assign(a Assignment) error {
 		}
 	}
 	r.assignment, r.self = a, self
+	wasDurable := r.cfg.Durable
 	if err := r.becomeDurable(); err != nil {
 		return err
 	}
+	r.reviewBacklog(wasDurable, prev.StoreAll)
 	if err := r.connect(); err != nil {
 		return err
 	}

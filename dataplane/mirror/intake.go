@@ -40,6 +40,7 @@ func (in *intake) begin(bytes int) error {
 // put stores one message of the batch. stored is false if the copy holds the position already. It fails with errNoRoom if the disk is full.
 func (in *intake) put(e *backingqueue.Entry) (stored bool, err error) {
 	r := in.r
+	e.Message.Persistent = e.Message.Persistent || r.assignment.StoreAll // the sender may not have written its backlog yet
 	switch _, err := r.q.Insert(*e); {
 	case errors.Is(err, backingqueue.ErrExists):
 		return false, nil

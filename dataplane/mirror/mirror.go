@@ -154,6 +154,7 @@ func (r *Replica) applyPublish(p *op) error {
 		return r.defect(fmt.Sprintf("publish at %d by origin %d, this copy is at %d", p.seq, p.ref, r.next))
 	}
 	e := backingqueue.Entry{Seq: p.seq, Ref: p.ref, Number: p.number, Message: p.msg}
+	e.Message.Persistent = e.Message.Persistent || r.assignment.StoreAll // the master may have sent it before it knew of StoreAll
 	if err := r.noteArrival(&e); err != nil {
 		return err
 	}
@@ -306,7 +307,7 @@ func (r *Replica) setAside(n int, label Quarantine) error {
 	r.persist.replaced()
 	r.term.replaced()
 	r.returns.disk = storedReturns{}
-	r.arrivals, r.storedWanted = arrivals{}, wantedRecords{}
+	r.arrivals, r.storedWanted, r.backlog = arrivals{}, wantedRecords{}, unwrittenBacklog{}
 	r.env.Report(r.event(SetAside, r.self, n, label.Why))
 	if _, err := r.q.SkipTo(r.next); err != nil {
 		return r.failed("set the position", err)

@@ -58,6 +58,7 @@ type Replica struct {
 	namedAsMirror        bool   // the record has named this copy master while it was a mirror, and it has not acted yet
 
 	arrivals      arrivals
+	backlog       unwrittenBacklog
 	consumerStats consumerStats
 	storedWanted  wantedRecords // the stored list of lost positions
 	storedNextRef uint64        // meta.nextRef as the disk has it, which may be ahead

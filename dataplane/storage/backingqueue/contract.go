@@ -95,8 +95,11 @@ type Queue interface {
 	// which may be at most MaxMeta.
 	SetMeta(meta []byte) (LSN, error)
 	// MakeDurable turns a transient queue into a durable one, as if it had been opened with Options.Durable. The messages that it holds are
-	// not written, and count as transient from then on. It must not be called for a durable queue.
+	// not written, and count as transient until Persist. It must not be called for a durable queue.
 	MakeDurable() (LSN, error)
+	// Persist writes a message that a durable queue holds as a transient one, and makes it persistent. e is the entry as Get has returned it.
+	// Any other position is ignored. After ErrFull or ErrTooLarge, the message stays as it is, and the copy can go on.
+	Persist(e Entry) (LSN, error)
 
 	// Get reads the entry at seq; ok is false if it is not held. Get returns ErrDamaged if the disk has lost the message. The position is
 	// then no longer held but listed in Lost, and Options.OnDamage has been called. The Get of a Cursor behaves in the same way.
@@ -106,6 +109,8 @@ type Queue interface {
 	Delivered(seq uint64) bool
 	// Next returns the lowest held position at or above from.
 	Next(from uint64) (seq uint64, ok bool)
+	// NextTransient is Next for the messages that count as transient. It does not read the disk.
+	NextTransient(from uint64) (seq uint64, ok bool)
 	// Find returns the lowest position at or above from that holds the publish with the given number from the origin ref. It does not read
 	// the disk.
 	Find(from, ref, number uint64) (seq uint64, ok bool)

@@ -2,6 +2,7 @@ package memstore
 
 import (
 	"fmt"
+	"slices"
 
 	"warren/dataplane/storage/backingqueue"
 )
@@ -81,6 +82,26 @@ func (h *memHandle) CloseOrigin(ref uint64) (backingqueue.LSN, error) {
 // MakeDurable implements backingqueue.Queue. A crash before the change is flushed leaves nothing of the queue.
 func (h *memHandle) MakeDurable() (backingqueue.LSN, error) {
 	return h.change("write the first state of", change{kind: changeDurable})
+}
+
+// Persist implements backingqueue.Queue.
+func (h *memHandle) Persist(e backingqueue.Entry) (backingqueue.LSN, error) {
+	e.Message.Persistent = true
+	return h.change("persist in", change{kind: changePersist, entry: e})
+}
+
+// NextTransient implements backingqueue.Queue.
+func (h *memHandle) NextTransient(from uint64) (uint64, bool) {
+	h.q.store.mu.Lock()
+	defer h.q.store.mu.Unlock()
+	s := h.q.cur
+	i, _ := slices.BinarySearch(s.seqs, from)
+	for _, seq := range s.seqs[i:] {
+		if !s.survives(s.entries[seq]) {
+			return seq, true
+		}
+	}
+	return 0, false
 }
 
 func (h *memHandle) SetMeta(meta []byte) (backingqueue.LSN, error) {

@@ -20,6 +20,7 @@ const (
 	changeCloseOrigin
 	changeMeta
 	changeDurable
+	changePersist
 )
 
 // change records one call of a Queue method that modifies the queue, so that it can be applied to the durable state later.
@@ -128,6 +129,14 @@ func (s *memState) apply(c change) {
 		delete(s.origins, c.at)
 	case changeMeta:
 		s.meta = c.meta
+	case changePersist:
+		if e, held := s.entries[c.entry.Seq]; held && !s.survives(e) {
+			s.count(e, -1)
+			delete(s.unwritten, e.Seq)
+			e.Message.Persistent = true
+			s.entries[e.Seq] = e
+			s.count(e, 1)
+		}
 	case changeDurable:
 		s.total.Persistent, s.total.PersistBytes, s.unwritten = 0, 0, map[uint64]bool{}
 		for _, seq := range s.seqs {

@@ -205,6 +205,14 @@ func (a Alteration) lostPolicyKeys() (keys []string) {
 	return keys
 }
 
+// hasCopyBefore09 reports whether one of the queue's nodes runs a release before 0.9.
+func (a Alteration) hasCopyBefore09() bool {
+	return slices.ContainsFunc(a.Nodes, func(n *state.Node) bool {
+		_, member := a.Before.Member(n.Name)
+		return member && !slices.Contains(n.Versions.Features, state.FeatureRelease9)
+	})
+}
+
 // consequences lists the effects of the alteration that an operator may not expect.
 func (a Alteration) consequences() (notes []string) {
 	note := func(applies bool, format string, args ...any) {
@@ -214,10 +222,12 @@ func (a Alteration) consequences() (notes []string) {
 	}
 	f, before, after := a.Figures, declare.SettingsFromRecord(a.Before), declare.SettingsFromRecord(a.After)
 	inMemory := f.Messages - min(f.Messages, f.MessagesPersistent)
-	note(!a.Before.Durable && a.After.Durable && f.Messages > 0,
-		"the %d messages that it holds are not written to disk, and would not survive a restart of all its nodes", f.Messages)
-	note(a.Before.Durable && !a.Before.PersistsTransient() && a.After.PersistsTransient() && inMemory > 0,
-		"the %d transient messages that it holds are not written to disk, and would not survive a restart of all its nodes", inMemory)
+	if !a.Before.Durable {
+		inMemory = f.Messages
+	}
+	keepsMore := a.After.Durable && (!a.Before.Durable || !a.Before.PersistsTransient() && a.After.PersistsTransient())
+	note(keepsMore && inMemory > 0 && a.hasCopyBefore09(),
+		"nodes before 0.9 do not write the %d messages that it holds in memory to disk, so those would not survive a restart of all its nodes", inMemory)
 	note(a.Before.PersistsTransient() && !a.After.PersistsTransient(), "transient messages will no longer be written to disk")
 	note(a.Before.Type != a.After.Type && !keepsRules(a.Before.Effective.HA(), a.After.Effective.HA()),
 		"its rules for synchronisation and promotion become those of a %s queue with its policy, which are less strict", a.After.Type)

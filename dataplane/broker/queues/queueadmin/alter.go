@@ -56,21 +56,28 @@ func (m *Masters) PlanAlterations(ctx context.Context, queues []*state.Queue, a 
 	return plans
 }
 
-// Alter changes a queue's declaration unless the plan has refusals. It returns when the queue's master serves by the new declaration.
+// Alter changes a queue's declaration unless the plan has refusals. It returns when the queue's master serves by the new declaration,
+// and the messages that the queue must now keep are on disk.
 func (m *Masters) Alter(ctx context.Context, q *state.Queue, a Alteration) (plan info.AlterationPlan, err error) {
 	var committed state.Result
 	err = m.RepeatWhileOutdated(ctx, func() (err error) {
 		d := m.planAlterations(ctx, []*state.Queue{q}, a)[0]
-		plan = d.plan
+		plan, q = d.plan, d.facts.Before
 		if len(plan.Refusals) == 0 && plan.Changes {
 			committed, err = m.metadata.Propose(ctx, d.cmd)
 		}
 		return err
 	})
-	if err != nil || a.Finish || len(plan.Refusals) > 0 || !plan.Changes {
+	if err != nil || a.Finish || len(plan.Refusals) > 0 {
 		return plan, err
 	}
-	return plan, m.awaitAltered(ctx, q, committed.Index)
+	if plan.Changes {
+		err = m.awaitAltered(ctx, q, committed.Index)
+	}
+	if err == nil && a.mayWriteBacklog() {
+		err = m.awaitBacklogWritten(ctx, q)
+	}
+	return plan, err
 }
 
 // planAlterations drafts the alteration of each queue, and judges the drafts together, since the queues may share a dead letter queue.

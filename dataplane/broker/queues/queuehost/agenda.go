@@ -30,6 +30,7 @@ const (
 	taskNotePurge                   // record a purge for the copies that are away
 	taskRecordConsumer              // record that an auto-delete queue has had a consumer
 	taskSyncTick                    // run the timeouts of the synchronisations
+	taskWriteBacklog                // write more of the messages that an altered queue has in memory
 	taskLetters                     // send the dead letters again that their targets have not taken
 )
 

@@ -161,6 +161,9 @@ type Watermark struct {
 	Limit       int64 `msgpack:"l"`
 	// Sending says that the link to the next member of the ring still has data to transmit.
 	Sending bool `msgpack:"s"`
+	// WritesBacklog says that the copy has yet to write messages to disk that it had before an alteration. It has come to BacklogPosition.
+	WritesBacklog   bool   `msgpack:"b,omitempty"`
+	BacklogPosition uint64 `msgpack:"bp,omitempty"`
 
 	Stream *StreamCopy `msgpack:"t,omitempty"` // the state of the copy, if the queue is a stream
 }

@@ -271,7 +271,7 @@ func (c *queueCopy) EndBatch() {
 	if c.replica == nil || c.failed {
 		return
 	}
-	if !c.check(c.handleDamage()) || !c.check(c.syncing.step()) {
+	if !c.check(c.handleDamage()) || !c.check(c.syncing.step()) || !c.check(c.writeBacklog()) {
 		return
 	}
 	// The leases are checked only now, because the synchronisation reads from the disk, which may take longer than a lease lasts.
@@ -324,6 +324,21 @@ func (c *queueCopy) EndBatch() {
 	} else if c.asked {
 		c.cacheIdleFigures()
 	}
+}
+
+// writeBacklog takes the next step of writing the backlog of an altered queue, if one is due.
+func (c *queueCopy) writeBacklog() error {
+	if c.replica == nil || c.pending(taskWriteBacklog) {
+		return nil
+	}
+	wait, err := c.replica.WriteBacklog()
+	switch wait {
+	case mirror.BacklogContinues:
+		c.after(taskWriteBacklog, 0, onlyWake)
+	case mirror.BacklogLacksRoom:
+		c.after(taskWriteBacklog, time.Second, onlyWake)
+	}
+	return err
 }
 
 // setWake schedules the copy's next evWake: when the queue process wants it, or after starvedPause while publishes wait for room

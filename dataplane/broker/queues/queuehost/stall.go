@@ -309,6 +309,9 @@ func (w *Watermark) report() mastership.Report {
 
 // watermark returns how many of the master's operations this copy has received and persisted.
 func (c *queueCopy) watermark() (w Watermark) {
+	if c.replica != nil {
+		w.BacklogPosition, w.WritesBacklog = c.replica.WritesBacklog()
+	}
 	m, ok := c.q.MasterMember()
 	if c.ring == nil || c.replica == nil || !ok {
 		return w

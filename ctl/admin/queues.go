@@ -290,6 +290,10 @@ type QuarantineSet struct {
 	Path      string `msgpack:"path"`
 	// Owed means that the node returns the set to its queue automatically.
 	Owed bool `msgpack:"owed,omitempty"`
+	// OfDeletedQueue means that the queue was deleted while the node was away. AccountedFor then means that each of the messages had left the
+	// queue by that time, or is in a kept copy of it.
+	OfDeletedQueue bool `msgpack:"of_deleted_queue,omitempty"`
+	AccountedFor   bool `msgpack:"accounted_for,omitempty"`
 }
 
 // SalvageRequest says which set of quarantined messages to publish again, and where: to Queue, or to Exchange with RoutingKey (if empty, each

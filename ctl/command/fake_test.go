@@ -17,6 +17,8 @@ import (
 
 // fakeNode is a node with the state that a recorded session was made in.
 type fakeNode struct {
+	keptOnly []info.DeletedObject // the deleted queues that only the leaving nodes keep
+
 	singleCopies func(context.Context) (admin.SingleCopies, error) // nil: there are none
 
 	status    admin.NodeStatus
@@ -98,6 +100,7 @@ func (f *fakeNode) node() admin.Node {
 		admin.HandleAction(admin.PromoteQueue, f.promoteQueue),
 		admin.HandleList(admin.Rebalance, f.rebalance),
 		admin.HandleList(admin.ListSalvage, f.listSalvage),
+		admin.HandleList(admin.ListKeptOnlyOn, func(context.Context, []string) ([]info.DeletedObject, error) { return f.keptOnly, nil }),
 		admin.HandleQuery(admin.PublishSalvage, f.publishSalvage),
 	})
 }

@@ -80,8 +80,10 @@ func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 			continue
 		}
 		var outcome admin.StopOutcome
+		var kept []info.DeletedObject
 		asking, cancel := context.WithTimeout(ctx, peerTimeout)
 		err := c.on(asking, member, func(ctx context.Context, _ *call, peer Client) (err error) {
+			kept, _ = admin.ListKeptOnlyOn.All(ctx, peer, []string{cluster.Node}) // only for a warning
 			outcome, err = admin.ClaimRemoval.Ask(ctx, peer, admin.ObjectName{Name: cluster.Node})
 			return err
 		})
@@ -100,6 +102,7 @@ func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 		case len(outcome.Costs) > 0:
 			c.warn("without " + cluster.Node + ", " + joinClauses(outcome.Costs))
 		}
+		c.warnOfKeptOnlyOn(kept, cluster.Node)
 		return nil
 	}
 	return late // if no member answers, the reset itself is refused

@@ -210,6 +210,7 @@ func forgetNodeCommand() command {
 			}
 			only, _ := admin.OnlyCopies.Ask(ctx, node, admin.ObjectName{Name: target}) // only for warnings; ForgetNode reports any error
 			cost, _ := admin.Forecast.Ask(ctx, node, admin.Plan{Remove: []string{target}})
+			kept, _ := admin.ListKeptOnlyOn.All(ctx, node, []string{target})
 			err = admin.ForgetNode.Do(ctx, node, admin.Removal{Name: target, Force: c.set["force"]})
 			switch admin.CodeOf(err) {
 			case admin.CodeNotFound:
@@ -219,6 +220,7 @@ func forgetNodeCommand() command {
 			}
 			if err == nil {
 				c.reportFailovers(cost.Lose, target)
+				c.warnOfKeptOnlyOn(kept, target)
 				for _, q := range only {
 					print(c.env.Stderr, fmt.Sprintf("Deleted queue '%s' in vhost '%s': its only copy was on %s\n", q.Name, q.VHost, target))
 				}

@@ -21,15 +21,18 @@ func retireNodesCommand() command {
 	return command{
 		name: "retire_nodes", tools: []string{toolCtl}, group: "Cluster",
 		summary: "Moves the queues off running nodes, takes the nodes out of the cluster and empties them",
-		usage:   "<node> [<node> ...] [--discard-transient] [--discard-expired] [--allow-overflow] [--force] [--dry-run] [--timeout <timeout>]",
+		usage:   "<node> [<node> ...] [--discard-transient] [--discard-expired] [--discard-deleted] [--allow-overflow] [--force] [--dry-run] [--timeout <timeout>]",
 		details: []string{
 			"<node>", "node to retire, other than --node; skipped if it has already left",
 			"--discard-transient", "accept that exclusive queues, and transient ones that cannot move, lose their messages",
 			"--discard-expired", discardExpiredHelp,
+			"--discard-deleted", discardDeletedHelp,
 			"--allow-overflow", allowOverflowHelp,
 			"--dry-run", "refuses and warns as the command would, and changes nothing",
 		},
-		flags:   []flag{{"discard-transient", 0, flagBool}, {"discard-expired", 0, flagBool}, {"allow-overflow", 0, flagBool}},
+		flags: []flag{
+			{"discard-transient", 0, flagBool}, {"discard-expired", 0, flagBool}, {"discard-deleted", 0, flagBool}, {"allow-overflow", 0, flagBool},
+		},
 		guides:  []string{"clustering"},
 		least:   1,
 		most:    anyNumber,
@@ -65,6 +68,11 @@ func (r retirement) run(ctx context.Context) error {
 		}
 		r.leaving = append(r.leaving, n.Name)
 	}
+	lost, err := r.checkKept(ctx)
+	if err != nil {
+		return err
+	}
+	r.warnOfKeptOnlyOn(lost, r.leaving...)
 	if err := r.warnOfAutoDeletions(ctx); err != nil {
 		return err
 	}
@@ -230,31 +238,16 @@ func (r retirement) mirroringAdvice(q info.Queue) string {
 		"^"+regexp.QuoteMeta(q.Name)+"$", "{"+keys+"}")
 }
 
-// checkQuarantine fails while a node has quarantined messages, which do not move with their queues. It runs twice, because more can be
-// quarantined while the queues move.
-func (r retirement) checkQuarantine(ctx context.Context, there *call, node Client) error {
-	sets, err := admin.ListSalvage.All(ctx, node, admin.None{})
-	if len(sets) > 0 && sets[0].Owed { // Owed: the node returns these messages by itself
-		return errorf(exitUnavailable, "cannot retire %s: it has yet to give quarantined messages back to their queue; this says what they wait for: %s",
-			there.node, doctor.Command("rabbitmqctl", there.node, "why", "-p", sets[0].VHost, sets[0].Queue))
-	}
-	if len(sets) > 0 {
-		return errorf(exitUnavailable, "cannot retire %s: it has quarantined messages; publish them again with: %s", there.node,
-			doctor.Command("rabbitmqctl", there.node, "salvage", sets[0].Name))
-	}
-	return err
-}
-
 // retire takes one node out of the cluster. If a step fails, it prints how to continue with the nodes in left, or how to put the node back
 // into service.
 func (r retirement) retire(ctx context.Context, n info.Node, left []string) error {
 	steps := []func(context.Context, *call, Client) error{
-		r.checkQuarantine, r.moveMasters, r.moveTransient, r.moveMirrors, r.checkQuarantine, stopApp, r.empty,
+		r.checkQuarantine, r.moveMasters, r.moveTransient, r.moveMirrors, r.checkUnmoved, stopApp, r.empty,
 	}
 	for _, step := range steps {
 		if err := r.on(ctx, n, step); err != nil {
 			again := append([]string{"retire_nodes"}, left...)
-			for _, option := range []string{"discard-transient", "discard-expired", "allow-overflow", "force"} {
+			for _, option := range []string{"discard-transient", "discard-expired", "discard-deleted", "allow-overflow", "force"} {
 				if r.set[option] {
 					again = append(again, "--"+option)
 				}

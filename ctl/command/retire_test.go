@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -162,6 +163,41 @@ func TestRetirementWaitsForAnOwedSet(t *testing.T) {
 		f.aside = []admin.QuarantineSet{{Name: "set-1", VHost: "/", Queue: "orders", Owed: owed}}
 		if err := r.checkQuarantine(t.Context(), r.call, r.staying); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the refusal is %v, want one with %q", err, want)
+		}
+	}
+}
+
+func TestQuarantinedCopyOfADeletedQueueStopsARetirementOnlyIfItMayBeNeeded(t *testing.T) {
+	finished, doubtful := admin.QuarantineSet{OfDeletedQueue: true, AccountedFor: true}, admin.QuarantineSet{OfDeletedQueue: true}
+	for _, c := range []struct {
+		option  string
+		sets    []admin.QuarantineSet
+		refusal string
+	}{
+		{"", []admin.QuarantineSet{finished}, ""},
+		{"", []admin.QuarantineSet{finished, doubtful}, "--discard-deleted"},
+		{"discard-deleted", []admin.QuarantineSet{doubtful}, ""},
+		{"discard-deleted", []admin.QuarantineSet{doubtful, {Name: "of-a-live-queue"}}, "salvage of-a-live-queue"},
+	} {
+		r, f, _ := retiring(c.option, nil)
+		f.aside = c.sets
+		if err := r.checkUnmoved(t.Context(), r.call, r.staying); (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("%+v: the refusal is %v", c, err)
+		}
+	}
+}
+
+func TestLastCopyOfAUsersDeletionStopsARetirement(t *testing.T) {
+	for _, c := range []struct {
+		option, cause string
+		refused       bool
+	}{{"", info.CauseRequested, true}, {"discard-deleted", info.CauseRequested, false}, {"", "expired", false}} {
+		r, f, stderr := retiring(c.option, nil)
+		f.keptOnly = []info.DeletedObject{{VHost: "/", Name: "orders", Cause: c.cause}}
+		lost, err := r.checkKept(t.Context())
+		r.warnOfKeptOnlyOn(lost, r.leaving...)
+		if said := fmt.Sprint(err, stderr); (err != nil) != c.refused || !strings.Contains(said, "'orders' in vhost '/'") {
+			t.Errorf("%+v: the command says %q", c, said)
 		}
 	}
 }

@@ -24,6 +24,7 @@ func (a deletedAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.HandleList(admin.ListDeleted, a.list),
 		admin.HandleList(admin.AwaitKeptBuffers, a.awaitKeptBuffers),
+		admin.HandleList(admin.ListKeptOnlyOn, a.keptOnlyOn),
 		admin.HandleChangingQuery(admin.Undelete, a.undelete),
 		admin.HandleChangingList(admin.ForgetDeleted, a.forget),
 		admin.HandleQuery(admin.DeletionRetention, func(context.Context, admin.None) (time.Duration, error) { return a.n.DeletionRetention(), nil }),
@@ -63,6 +64,18 @@ func (a deletedAdmin) list(ctx context.Context, c admin.DeletedSelector) (rows [
 			if !state.IsHoldingQueue(d.Queue.Name) || t.Definitions == nil {
 				rows = append(rows, a.describeDeletion(deletion{t, d}))
 			}
+		}
+	}
+	return rows, nil
+}
+
+func (a deletedAdmin) keptOnlyOn(ctx context.Context, nodes []string) (rows []info.DeletedObject, _ error) {
+	if err := a.n.CatchUp(ctx); err != nil { // a deletion may have gone through another node
+		return nil, refusal(err)
+	}
+	for _, t := range a.visibleTombstones(ctx) {
+		for _, d := range t.KeptOnlyOn(nodes) {
+			rows = append(rows, a.describeDeletion(deletion{t, d}))
 		}
 	}
 	return rows, nil

@@ -6,7 +6,9 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/queues/messageadmin/quarantine"
+	"warren/dataplane/mirror"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/state"
 )
 
 // listSalvage lists the sets of messages that this node has quarantined, which means that it keeps them on disk outside their queues. A
@@ -18,6 +20,13 @@ func (a replicaAdmin) listSalvage(context.Context, admin.None) (out []admin.Quar
 		set := admin.QuarantineSet{
 			Name: s.Name, VHost: s.VHost, Queue: s.Label.Name, ID: uint64(s.Queue), Time: s.When.Unix(), Reason: s.Why,
 			Messages: s.Messages, Bytes: s.Bytes, Published: s.Published, Path: s.Path, Owed: a.n.Salvage.IsAutoGivenBack(&s),
+		}
+		set.OfDeletedQueue = s.Why == mirror.WhyDeleted
+		if set.OfDeletedQueue {
+			a.n.View(func(st *state.State) { set.AccountedFor = st.IsAccountedFor(set.ID) })
+		}
+		if set.AccountedFor {
+			set.Reason += "; its messages had been consumed, or are kept elsewhere"
 		}
 		if !s.HasNote {
 			set.Reason = "not recorded; the queue may still have these messages"

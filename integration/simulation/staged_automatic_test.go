@@ -182,3 +182,33 @@ func TestStagedUndeletionDoesNotWaitForAnAbsentMaster(t *testing.T) {
 		leader.holdsNumbers("q", 0, 5)
 	})
 }
+
+// A mirror is away while one queue is emptied and deleted, and another is deleted with its messages.
+func TestStagedRetirementKnowsWhichMessagesOfDeletedQueuesExistOnlyOnANode(t *testing.T) {
+	inThree(t, usual, mirrored, func(t *testing.T, c *Cluster, leader, master, away *Node) {
+		ch := master.channel()
+		declareQueue(t, ch, "alone", nil)
+		publish(t, ch, "alone", 0, 5)
+		publish(t, ch, "q", 0, 5)
+		must(t, away.Stop())
+		master.holdsNumbers("q", 0, 5)
+		for _, queue := range []string{"q", "alone"} {
+			_, err := ch.QueueDelete(queue, false, false, false)
+			must(t, err)
+		}
+		away.Start()
+		time.Sleep(10 * time.Second)
+		must(t, away.Ask(func(ctx context.Context, node admin.Node) error {
+			sets, err := admin.ListSalvage.All(ctx, node, admin.None{})
+			if len(sets) != 1 || !sets[0].AccountedFor {
+				t.Errorf("the finished work is quarantined as %+v", sets)
+			}
+			for n, want := range map[*Node]int{master: 1, leader: 0, away: 0} {
+				if sole, err := admin.ListKeptOnlyOn.All(ctx, node, []string{n.Name()}); err != nil || len(sole) != want {
+					t.Errorf("only %s keeps %+v, %v", n.Name(), sole, err)
+				}
+			}
+			return err
+		}))
+	})
+}

@@ -109,9 +109,11 @@ func (q *Queue) prepareRevival(d Deletion, renamed bool) {
 	}
 }
 
-// unlistExpired takes an undeleted queue off ExpiredQueues, so that its backups count again.
-func (s *State) unlistExpired(queue uint64) {
-	if i := slices.Index(s.expired, queue); i >= 0 {
-		s.expired = slices.Concat(s.expired[:i], s.expired[i+1:]) // an Image may share the old list
+// unlistEnded takes an undeleted queue off the lists of expired and of finished queues, so that its backups and copies count again.
+func (s *State) unlistEnded(queue uint64) {
+	for _, list := range []*[]uint64{&s.expired, &s.finished} {
+		if i := slices.Index(*list, queue); i >= 0 {
+			*list = slices.Concat((*list)[:i], (*list)[i+1:]) // an Image may share the old list
+		}
 	}
 }

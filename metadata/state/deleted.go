@@ -255,7 +255,7 @@ func (s *State) surplusTombstone(next *Tombstone) *Tombstone {
 			groups[name] = g
 		}
 		g.weight += weight
-		if g.empty == nil && t.Deletion.Counted && t.Deletion.Messages == 0 {
+		if g.empty == nil && t.Deletion.foundEmpty() {
 			g.empty = t
 		}
 		if g.weight > heaviest.weight {

@@ -203,6 +203,7 @@ func (s *State) deleteQueue(index uint64, c *DeleteQueue) Result {
 	if c.Expired {
 		s.noteExpired(q)
 	}
+	s.noteFinished(q, c.Keep)
 	switch {
 	case c.Permanent:
 		s.noteDestroyed(q)

@@ -44,6 +44,7 @@ type snapshot struct {
 	Tombstones  []*Tombstone       `msgpack:"tombstones,omitempty"`
 	Destroyed   []uint64           `msgpack:"destroyed,omitempty"` // see DestroyedQueues
 	Erasures    []Erasure          `msgpack:"erasures,omitempty"`
+	Finished    []uint64           `msgpack:"finished,omitempty"` // see noteFinished
 }
 
 // Image is the content of a state at one index. Taking it is cheap (the records are shared), and it may be encoded while
@@ -59,6 +60,7 @@ func (s *State) Image() *Image {
 		Globals: tableAll(&s.globals), Parameters: tableAll(&s.parameters), Features: s.Features(), LastQueue: s.lastQueue, Forgotten: s.forgotten}}
 	im.snap.Replays, im.snap.Expired, im.snap.Erasures = tableAll(&s.replays), s.ExpiredQueues(), s.Erasures(0)
 	im.snap.Calendar, im.snap.Tombstones, im.snap.Destroyed = s.calendar, s.Tombstones(), s.DestroyedQueues()
+	im.snap.Finished = slices.Clip(s.finished)
 	for _, se := range s.sessions.vals {
 		c := *se
 		c.Done = append([]answer(nil), se.Done...)
@@ -159,6 +161,7 @@ func (s *State) loadOptionalParts(snap *snapshot) {
 	s.features, s.lastQueue, s.forgotten = snap.Features, snap.LastQueue, snap.Forgotten
 	s.expired, s.destroyed, s.calendar = slices.Clip(snap.Expired), slices.Clip(snap.Destroyed), snap.Calendar
 	s.erasures = slices.Clip(snap.Erasures)
+	s.finished = slices.Clip(snap.Finished)
 	for _, t := range snap.Tombstones {
 		s.putTombstone(t)
 	}

@@ -37,6 +37,7 @@ type State struct {
 	tombstones       table[uint64, *Tombstone]
 	destroyed        []uint64  // see DestroyedQueues
 	erasures         []Erasure // see Erasures
+	finished         []uint64  // see noteFinished
 
 	// The fields below are derived from those above, and are not in snapshots.
 	bindingsTo largeTable[string, *Binding] // vhost, kind, destination, source, routing key, arguments

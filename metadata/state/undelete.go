@@ -77,7 +77,7 @@ func (s *State) undeleteQueue(index uint64, c *UndeleteQueue) Result {
 		return r
 	}
 	s.takeOutOfTombstone(t, d.Queue.ID)
-	s.unlistExpired(d.Queue.ID)
+	s.unlistEnded(d.Queue.ID)
 	if heir, exists := s.Queue(c.Vhost, d.Queue.Name); exists && heir.TakesBindingsOf(d.Queue) {
 		s.rebind(d.Bindings)
 	}

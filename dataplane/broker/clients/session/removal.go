@@ -37,14 +37,21 @@ func (d Deletion) mayBeMistake(count removals.Count) bool {
 	return !d.Permanent && !routine
 }
 
-// keep returns the description with which the deletion of q is kept, or nil. It asks the queue's master, which has been prepared for the
-// deletion, how many of the counted messages are transient.
-func (s *Service) keep(ctx context.Context, q *state.Queue, removal *removals.Removal) *state.Deletion {
-	if s.cfg.DeletionRecord == nil || !q.CanBeUndeleted() {
-		return nil
+// completeCount asks the master of q, which has been prepared for the deletion, what its answer has left open: how many of the counted
+// messages are transient, and whether it has lost messages that an absent copy may still bring back.
+func (s *Service) completeCount(ctx context.Context, q *state.Queue, count *removals.Count) {
+	hasAbsentCopy := len(contents.SourcesOf(q, nil).Unsearched) > 0 && !count.Incomplete
+	if s.cfg.DeletionRecord == nil || !q.CanBeUndeleted() || count.Messages == 0 && !hasAbsentCopy {
+		return
 	}
-	if removal.Messages > 0 {
-		removal.Transient = s.cfg.Count(ctx, []*state.Queue{q}).Transient
+	exact := s.cfg.Count(ctx, []*state.Queue{q})
+	count.Transient, count.Incomplete = exact.Transient, count.Incomplete || hasAbsentCopy && exact.Incomplete
+}
+
+// keep returns the description with which the deletion of q is kept, or nil.
+func (s *Service) keep(q *state.Queue, removal *removals.Removal) *state.Deletion {
+	if s.cfg.DeletionRecord == nil {
+		return nil
 	}
 	return s.cfg.DeletionRecord(q, removal)
 }
@@ -122,8 +129,9 @@ func (s *Service) deleteQueue(ctx context.Context, c *queueproxy.Channel, q *sta
 	if d.By == removals.Broker { // of the broker's own clients, only shovels and federation links delete queues
 		removal.Cause = state.CauseJobRemoved
 	}
+	s.completeCount(ctx, q, &removal.Count)
 	if d.mayBeMistake(removal.Count) {
-		end.Keep = s.keep(ctx, q, &removal)
+		end.Keep = s.keep(q, &removal)
 	}
 	err = s.proposeDeletion(ctx, c, q, end, prepared)
 	s.cfg.Removals.RecordOutcome(removal, err)
@@ -141,7 +149,8 @@ func (s *Service) DeleteExpired(ctx context.Context, q *state.Queue) (messages u
 	}
 	removal := queueDeletion(q, removals.Broker, countOf(q, held, true))
 	removal.Kind, removal.Cause = removals.QueueExpired, state.CauseExpired
-	err = s.proposeDeletion(ctx, c, q, state.DeleteQueue{Expired: true, Keep: s.keep(ctx, q, &removal)}, true)
+	s.completeCount(ctx, q, &removal.Count)
+	err = s.proposeDeletion(ctx, c, q, state.DeleteQueue{Expired: true, Keep: s.keep(q, &removal)}, true)
 	if err == nil {
 		s.cfg.Removals.Record(removal)
 	}
@@ -174,11 +183,7 @@ func (s *Session) DiscardQueue(ctx context.Context, q *state.Queue) error {
 	cfg := &s.service.cfg
 	removal := queueDeletion(q, s.actor(), cfg.Count(ctx, []*state.Queue{q}))
 	removal.Cause, removal.Detail = state.CauseSession, "its MQTT session has ended"
-	end := &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Expired: true}
-	if cfg.DeletionRecord != nil {
-		end.Keep = cfg.DeletionRecord(q, &removal)
-	}
-	_, err := cfg.Node.Propose(ctx, end)
+	_, err := cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Expired: true, Keep: s.service.keep(q, &removal)})
 	cfg.Removals.RecordOutcome(removal, err)
 	return deletionRefusal(err)
 }
@@ -203,7 +208,8 @@ func (c *topology) deleteExchange(ctx context.Context, cmd *state.DeleteExchange
 	cancel()
 	removal := queueDeletion(own, c.sess.actor(), countOf(own, held, uncounted == nil))
 	removal.Cause, removal.Detail = state.CauseExchange, "its exchange was deleted"
-	cmd.Keep = s.keep(ctx, own, &removal)
+	s.completeCount(ctx, own, &removal.Count)
+	cmd.Keep = s.keep(own, &removal)
 	_, err := c.propose(ctx, cmd)
 	if err != nil && uncounted == nil {
 		c.queues.AbortDelete(at)

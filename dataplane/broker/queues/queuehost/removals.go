@@ -21,8 +21,10 @@ func (h *Host) MayHoldMessages(q *state.Queue) bool {
 // removal describes the deletion of this master's queue by the broker, with the messages that the queue holds now.
 func (c *queueCopy) removal(cause state.DeletionCause, reason string) removals.Removal {
 	n := c.process.Counters()
-	count := removals.Count{
-		Messages: uint64(n.Ready + n.Delayed + n.Unacked + n.DeadLetters), Incomplete: contents.SourcesOf(c.q, nil).ExpectMessages(),
+	sources := contents.SourcesOf(c.q, nil)
+	count := removals.Count{Messages: uint64(n.Ready + n.Delayed + n.Unacked + n.DeadLetters), Incomplete: sources.ExpectMessages()}
+	if len(sources.Unsearched) > 0 && !count.Incomplete { // an absent copy may have messages that this one's disk has lost
+		count.Incomplete = contents.Of(sources, contents.AccountOf(c.figures())).MayGrow()
 	}
 	if count.Messages > 0 {
 		count.Transient = count.Messages - min(uint64(c.store.Stats().Persistent), count.Messages)

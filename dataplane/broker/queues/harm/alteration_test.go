@@ -112,16 +112,20 @@ func TestSettingsAreTheEffectiveOnes(t *testing.T) {
 	}
 }
 
-func TestMessagesThatStayInMemoryAreCounted(t *testing.T) {
+func TestMessagesThatAnOlderNodeLeavesInMemoryAreCounted(t *testing.T) {
 	figures, transient := info.Figures{Known: true, Messages: 9, MessagesPersistent: 2}, record(t, "", nil)
 	transient.Durable = false
 	for want, a := range map[string]Alteration{
-		"the 9 messages":           {Before: transient, After: record(t, "", nil)},
-		"the 7 transient messages": {Before: record(t, "", nil), After: record(t, "", door.Table{"x-queue-type": "quorum"})},
+		"the 9 messages": {Before: transient, After: record(t, "", nil)},
+		"the 7 messages": {Before: record(t, "", nil), After: record(t, "", door.Table{"x-queue-type": "quorum"})},
 	} {
-		a.Figures, a.Nodes = figures, threeNodes
+		a.Figures, a.Nodes, a.Before.Members = figures, threeNodes, []state.Member{{Node: "a"}}
 		if _, warnings := a.Evaluate(); !mentions(warnings, want) {
 			t.Errorf("the warnings are %q, want %q", warnings, want)
+		}
+		a.Nodes = []*state.Node{{Name: "a", Versions: state.Versions{Features: state.SupportedFeatures()}}, {Name: "b"}, {Name: "c"}}
+		if _, warnings := a.Evaluate(); mentions(warnings, want) {
+			t.Errorf("although the queue's node writes its backlog, the warnings are %q", warnings)
 		}
 	}
 }

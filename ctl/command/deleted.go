@@ -97,7 +97,8 @@ func (c *call) removeJobs(ctx context.Context, node Client, jobs admin.RemovedJo
 	jobs.Age = time.Since(began)
 	kept, _ := admin.AwaitKeptBuffers.All(ctx, node, jobs) // the removal has succeeded, so a failure here only costs the warning
 	for _, d := range kept {
-		c.warn(format.Escape(fmt.Sprintf("queue '%s' was deleted, and is kept until %s. Messages: %v. To undo: rabbitmqctl undelete --vhost %s %s",
+		c.warn(format.Escape(fmt.Sprintf("queue '%s' was deleted, and is kept until %s. Messages: %v. "+
+			"To undo: rabbitmqctl undelete --vhost %s %s",
 			d.Name, d.KeptUntil.UTC().Format(time.RFC3339), orUnknown(d.Messages), why.Quote(d.VHost), why.Quote(d.Name))))
 	}
 	return nil
@@ -186,8 +187,8 @@ func undelete(ctx context.Context, c *call, node Client, choice admin.DeletedSel
 	case choice.Queue == "":
 		text = fmt.Sprintf("Vhost '%s' is back. Queues: %d, messages: %v, bindings: %d.", u.Name, u.Queues, orUnknown(u.Messages), u.Bindings)
 	case u.DelayedFor != "":
-		text = fmt.Sprintf("The messages of exchange '%s' in vhost '%s' are back in queue '%s', and are released when they are due. Messages: %v.",
-			u.DelayedFor, choice.VHost, u.Name, orUnknown(u.Messages))
+		text = fmt.Sprintf("The messages of exchange '%s' in vhost '%s' are back in queue '%s', and are released when they are due. "+
+			"Messages: %v.", u.DelayedFor, choice.VHost, u.Name, orUnknown(u.Messages))
 	case u.Renamed:
 		text = fmt.Sprintf("Queue '%s' in vhost '%s' has been declared again, so the deleted queue is back as '%s'. Messages: %v, bindings given to '%[1]s': %[5]d.",
 			choice.Queue, choice.VHost, u.Name, orUnknown(u.Messages), u.Bindings)
@@ -212,7 +213,7 @@ func whatHasNotReturned(u info.Undeletion) (lines string) {
 		lines += fmt.Sprintf("\nMessages that have not returned because they were transient: %d.", *u.Transient)
 	}
 	if u.Missing != nil && *u.Missing > 0 {
-		lines += fmt.Sprintf("\nPersistent messages that have expired, were lost with their copies, or have been consumed already: %d.", *u.Missing)
+		lines += fmt.Sprintf("\nPersistent messages that have expired, were lost with their copies, or were consumed already: %d.", *u.Missing)
 	}
 	if u.AbsentSeconds > 0 && u.DelayedFor == "" { // a node before 0.9 does not send the time
 		absent := time.Duration(math.Ceil(u.AbsentSeconds)) * time.Second

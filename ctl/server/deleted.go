@@ -175,8 +175,8 @@ func (a deletedAdmin) undelete(ctx context.Context, c admin.DeletedSelector) (in
 		return err
 	})
 	if errors.Is(err, state.ErrExists) {
-		return out, admin.Errorf(admin.CodeRefused, "vhost '%s' exists again. Delete the new one and then undelete with --id %d, or undelete the "+
-			"old queues into it one by one; 'rabbitmqctl list_deleted --vhost' lists them", c.VHost, found[0].tombstone.ID)
+		return out, admin.Errorf(admin.CodeRefused, "vhost '%s' exists again. Delete the new one and then undelete with --id %d, or undelete "+
+			"the old queues into it one by one; 'rabbitmqctl list_deleted --vhost' lists them", c.VHost, found[0].tombstone.ID)
 	}
 	if err != nil {
 		return out, refusal(err)

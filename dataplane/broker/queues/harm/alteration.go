@@ -227,7 +227,8 @@ func (a Alteration) consequences() (notes []string) {
 	}
 	keepsMore := a.After.Durable && (!a.Before.Durable || !a.Before.PersistsTransient() && a.After.PersistsTransient())
 	note(keepsMore && inMemory > 0 && a.hasCopyBefore09(),
-		"nodes before 0.9 do not write the %d messages that it holds in memory to disk, so those would not survive a restart of all its nodes", inMemory)
+		"nodes before 0.9 do not write the %d messages that it holds in memory to disk, so those would not survive a restart of all its nodes",
+		inMemory)
 	note(a.Before.PersistsTransient() && !a.After.PersistsTransient(), "transient messages will no longer be written to disk")
 	note(a.Before.Type != a.After.Type && !keepsRules(a.Before.Effective.HA(), a.After.Effective.HA()),
 		"its rules for synchronisation and promotion become those of a %s queue with its policy, which are less strict", a.After.Type)

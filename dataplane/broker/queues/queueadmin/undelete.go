@@ -159,8 +159,8 @@ func (m *Masters) UndeleteQueue(ctx context.Context, plan QueueUndeletion) (info
 		out.Warnings = append(out.Warnings, fmt.Sprintf(text, out.Name, time.Duration(expires.Value)*time.Millisecond))
 	}
 	if state.IsBuffer(out.Name) && !out.Renamed && out.Bindings > 0 {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("queue '%s' is bound again, and grows until you set its shovel or federation link again, "+
-			"or delete the queue", out.Name))
+		out.Warnings = append(out.Warnings, fmt.Sprintf("queue '%s' is bound again, and grows until you set its shovel or federation link "+
+			"again, or delete the queue", out.Name))
 	}
 	return out, nil
 }

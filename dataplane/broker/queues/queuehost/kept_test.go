@@ -25,7 +25,8 @@ func keepForAnHour(_ *state.Queue, r *removals.Removal) *state.Deletion {
 	if !r.MayReturn() {
 		return nil
 	}
-	return &state.Deletion{Cause: r.Cause, Until: clock.Exact(time.Now().Add(time.Hour)).Even, Messages: r.Persistent(), Counted: !r.Incomplete}
+	until := clock.Exact(time.Now().Add(time.Hour)).Even
+	return &state.Deletion{Cause: r.Cause, Until: until, Messages: r.Persistent(), Counted: !r.Incomplete}
 }
 
 func (w *world) tombstone(id backingqueue.ID) (t *state.Tombstone) {

@@ -70,7 +70,7 @@ life-test: ## take three nodes on slow volumes through upgrades and faults, as r
 	LIFE_DIR="$(abspath $(LIFE_DIR))" $(GO) test -C integration/life -exec 'unshare --mount' -tags soak -vet=off -timeout 0 -count=1 -v
 
 ##@ The simulation
-.PHONY: simulate replay shrink simulate-scenarios simulate-limits simulate-copies simulate-scarcity simulate-workers simulate-processes simulate-fixed simulate-coverage
+.PHONY: simulate replay shrink simulate-scenarios simulate-limits simulate-copies simulate-scarcity simulate-workers simulate-removals simulate-processes simulate-fixed simulate-coverage
 
 # SEED= is the first history, HISTORIES= how many, FAULTS= how many faults each has, MINUTES= over how much virtual time, NODES= how
 # large the cluster is (three and five in turn). PLANTED= switches a deliberate fault on, STRICT= an exception of the checks off.
@@ -105,6 +105,9 @@ simulate-scarcity: ## play histories with little memory and small disks, which c
 
 simulate-workers: ## play histories in which fast consumers and chains of workers use confirm-when: stored-or-consumed
 	@export SEEDS=$(HISTORIES); $(SIMULATION) -v -run 'TestWorkerHistories$$'
+
+simulate-removals: ## play histories in which messages are removed, searched, replayed and forgotten through faults
+	@export SEEDS=$(HISTORIES); $(SIMULATION) -v -run 'TestRemovalHistories$$'
 
 simulate-processes: ## play one history from programs with different paths and environments, and compare the hashes
 	@$(SIMULATION) -v -run 'TestHistoryIsTheSameInEveryProcess$$'

@@ -49,6 +49,14 @@ const (
 	undeletedWithLoss     = "an undeleted queue has a reported loss"
 )
 
+// The situations in which removed messages might be missed or revealed.
+const (
+	removalsReplayed  = "removed messages are replayed"
+	removalsWhileAway = "removed messages are searched while a node is away"
+	removalsUnknown   = "a search lacks removed messages, and says so"
+	removalsForgotten = "removed messages are forgotten"
+)
+
 // outageEnded, followed by a mastership.OutageKind, is the situation in which an outage of that kind was checked.
 const outageEnded = "an outage ends as predicted: "
 

@@ -18,13 +18,13 @@ import (
 
 const messagesPage = "operating/messages.md"
 
-// TestMessagesPage runs the page's commands. They must print what the page says, but for ids and ages.
+// TestMessagesPage runs the page's commands. They must print what the page says, but for ids, ages and times.
 func TestMessagesPage(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 1)
 	harness.DeadLetters(t, c)
 	e := &examples{t: t, here: c, dir: t.TempDir()}
-	ids, ages := regexp.MustCompile(`\d+-\d+-\d+`), regexp.MustCompile(` (\d+[hms])+ `)
+	ids, ages := regexp.MustCompile(`\d+-\d+-\d+`), regexp.MustCompile(` (\d+[hms])+ |\d\d:\d\d:\d\d`)
 	plain := func(text string) string {
 		return strings.Join(strings.Fields(ages.ReplaceAllString(ids.ReplaceAllString(text, "ID"), " AGE ")), " ")
 	}

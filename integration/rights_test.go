@@ -102,9 +102,12 @@ func rightsQueueOperations() []rightsOperation {
 			{"POST queues/{vhost}/{name}/removed/replay", "queues/v/from/removed/replay", `{"to":"q","removed":"any"}`},
 		}},
 		{"search the removed messages of readable queues", "", nil, "", nil, []rightsRequest{
-			{"POST removed/{vhost}/count", "removed/v/count", `{"removed":"any"}`}, {"POST removed/{vhost}/list", "removed/v/list", `{"removed":"any"}`},
+			{"POST removed/{vhost}/count", "removed/v/count", `{"removed":"any"}`},
+			{"POST removed/{vhost}/list", "removed/v/list", `{"removed":"any"}`},
 		}},
-		{"forget removed messages", "configure", nil, "", nil, []rightsRequest{{"DELETE queues/{vhost}/{name}/removed", "queues/v/q/removed", ""}}},
+		{"forget removed messages", "configure", nil, "", nil, []rightsRequest{
+			{"DELETE queues/{vhost}/{name}/removed", "queues/v/q/removed", ""},
+		}},
 		{"delete messages for good", "configure read", nil, "", nil, []rightsRequest{
 			{"POST queues/{vhost}/{name}/messages/delete", "queues/v/q/messages/delete", `{"select":{"body":"absent"},"for_good":true}`},
 		}},

@@ -94,7 +94,9 @@ func messagesCommand(env Env) *cli.Command {
 		Name: "messages", Usage: "find, move, delete, export and import the messages of a queue, and replay removed ones",
 		Subcommands: []*cli.Command{
 			sub("count", "count the selected messages", (*messagesCall).count,
-				[]cli.Flag{once("by", "count them by `WHAT,…`: reason, source, routing-key, header:NAME, or with --removed also removal or queue")},
+				[]cli.Flag{
+					once("by", "count them by `WHAT,…`: reason, source, routing-key, header:NAME, or with --removed also removal or queue"),
+				},
 				selecting, ofRemoved, formatted),
 			sub("list", "list the selected messages, oldest first", (*messagesCall).list, selecting, ofRemoved, formatted),
 			sub("show", "show the properties and bodies of the selected messages", (*messagesCall).show, selecting, ofRemoved, formatted),
@@ -106,10 +108,13 @@ func messagesCommand(env Env) *cli.Command {
 			sub("delete", "delete the selected messages", (*messagesCall).delete,
 				[]cli.Flag{&cli.BoolFlag{Name: "for-good", Usage: removalForGoodHelp}}, changing, selecting, formatted),
 			sub("replay", "publish removed messages into their queue again", (*messagesCall).replay, ofRemoved, []cli.Flag{
-				once("to", "publish them into this `QUEUE` instead"), &cli.BoolFlag{Name: "again", Usage: "include those that were replayed before"},
+				once("to", "publish them into this `QUEUE` instead"),
+				&cli.BoolFlag{Name: "again", Usage: "include those that were replayed before"},
 			}, changing, overflowing, selecting, formatted),
-			sub("forget", "erase the messages that the queue has removed, and free their disk space", (*messagesCall).forget, changing[:1], formatted),
-			sub("export", "write the selected messages to standard output, one line of JSON each", (*messagesCall).export, selecting, ofRemoved),
+			sub("forget", "erase the messages that the queue has removed, and free their disk space", (*messagesCall).forget,
+				changing[:1], formatted),
+			sub("export", "write the selected messages to standard output, one line of JSON each", (*messagesCall).export,
+				selecting, ofRemoved),
 			sub("import", "publish the lines of an export from standard input into the queue", (*messagesCall).importLines, overflowing, formatted),
 			sub("tasks", "list the moves, deletions and replays of the last hour", (*messagesCall).tasks, formatted),
 			sub("cancel", "cancel the running moves, deletions and replays", (*messagesCall).cancel,

@@ -27,10 +27,12 @@ func removedFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.GenericFlag{
 			Name: "removed", Value: new(repeatedFlag),
-			Usage: "messages that have left the queue, by `CAUSE,…`: purged, deleted, expired, maxlen, rejected, delivery_limit, acknowledged or any",
+			Usage: "messages that have left the queue, by `CAUSE,…`: purged, deleted, expired, maxlen, rejected, " +
+				"delivery_limit, acknowledged or any",
 		},
 		&cli.GenericFlag{
-			Name: "since", Value: new(singleValueFlag), Usage: "those removed at `TIME` or later, such as 14:02, 2027-01-31T14:02:11Z or 15m (ago)",
+			Name: "since", Value: new(singleValueFlag),
+			Usage: "those removed at `TIME` or later, such as 14:02, 2027-01-31T14:02:11Z or 15m (ago)",
 		},
 		&cli.GenericFlag{Name: "until", Value: new(singleValueFlag), Usage: "those removed at `TIME` or earlier"},
 	}
@@ -66,8 +68,9 @@ func (c *messagesCall) readRemovals(now time.Time) (_ *selection.Removals, err e
 	here := clock.Exact(now).Even
 	if since, until := of.Since.Resolve(here, nil), of.Until.Resolve(here, nil); until != 0 && since > until {
 		text := func(t clock.Even) string { return clock.Real(t).Time().In(now.Location()).Format(time.DateTime) }
-		return nil, &cliUsageError{fmt.Sprintf("--since (%s) is later than --until (%s). A time without a date is the most recent one, and "+
-			"an age counts back from now; swap the two, add dates, or leave --until out", text(since), text(until))}
+		return nil, &cliUsageError{fmt.Sprintf("--since (%s) is later than --until (%s). "+
+			"A time without a date is the most recent one, and an age counts back from now; swap the two, add dates, or leave --until out",
+			text(since), text(until))}
 	}
 	return of, nil
 }
@@ -132,10 +135,10 @@ func (c *messagesCall) forget(ctx context.Context) error {
 	if err != nil {
 		count, text = nil, "The removed messages are forgotten. Their number is unknown.\n"
 	}
-	var forgotten selection.Forgotten
+	order, forgotten := selection.Forget{VHost: c.vhost, Queue: c.queue, Login: c.login()}, selection.Forgotten{}
 	if !c.cc.Bool("yes") {
 		text = fmt.Sprintf("%d would be forgotten.\nNothing was changed. Add --yes to do it.\n", tally.Messages)
-	} else if forgotten, err = admin.ForgetRemoved.Ask(ctx, c.cluster, selection.Forget{VHost: c.vhost, Queue: c.queue, Login: c.login()}); err != nil {
+	} else if forgotten, err = admin.ForgetRemoved.Ask(ctx, c.cluster, order); err != nil {
 		return err
 	}
 	c.sayAbsent(forgotten)
@@ -153,7 +156,8 @@ func (c *call) login() string { return cmp.Or(c.env.Getenv("SUDO_USER"), c.env.G
 
 func (c *call) sayAbsent(f selection.Forgotten) {
 	if len(f.Absent) > 0 {
-		c.warn(format.Escape("these nodes do not answer, and erase their copies of the messages when they return: " + strings.Join(f.Absent, ", ")))
+		c.warn(format.Escape("these nodes do not answer, and erase their copies of the messages when they return: " +
+			strings.Join(f.Absent, ", ")))
 	}
 }
 
@@ -180,7 +184,8 @@ func (c *call) undoHint(ctx context.Context, node admin.Node, queue string, caus
 	if kept.Partly {
 		return undo + "Only a part of them is kept, because the disks are near their alarm."
 	}
-	return undo + "No disk space is freed while they are kept. --for-good frees it, and so does: " + c.messagesLine("forget", c.vhost, queue, "--yes")
+	return undo + "No disk space is freed while they are kept. --for-good frees it, and so does: " +
+		c.messagesLine("forget", c.vhost, queue, "--yes")
 }
 
 // messagesLine returns a command line of "warren messages" for a shell, with the node that this command was given.

@@ -35,7 +35,7 @@ func (c *messagesCall) search(ctx context.Context, s selection.Search, each func
 	s.VHost, s.Queue, s.Select, s.Removed = c.vhost, c.queue, c.conditions, c.removals
 	progress, began, examined := c.progress(), time.Now(), 0
 	defer progress.end()
-	// A queue has one message at a position, and may show it with another form of the id. Removed messages are of several queues and epochs.
+	// A queue has one message at a position, and may show it with another form of the id. Removed messages need their whole id.
 	keyOf := func(id selection.ID) selection.ID {
 		if c.removals == nil {
 			return selection.ID{Seq: id.Seq}

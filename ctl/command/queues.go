@@ -290,7 +290,8 @@ func (c *call) sayIfQueueIsKept(ctx context.Context, node Client, began time.Tim
 	all, _ := admin.ListDeleted.All(ctx, node, admin.DeletedSelector{VHost: c.vhost})
 	i := slices.IndexFunc(all, func(d info.DeletedObject) bool { return d.Kind == info.DeletedQueue && d.Name == c.args[0] })
 	if i >= 0 && all[i].DeletedAt.After(began.Add(-selection.ClockTolerance)) {
-		c.remark("No disk space is freed while the queue is kept for 'rabbitmqctl undelete'. --for-good frees it, and so does 'rabbitmqctl forget_deleted'.")
+		c.remark("No disk space is freed while the queue is kept for 'rabbitmqctl undelete'. " +
+			"--for-good frees it, and so does 'rabbitmqctl forget_deleted'.")
 	}
 }
 
@@ -325,7 +326,8 @@ func purgeQueueCommand() command {
 	}
 }
 
-// finishPurge says how many messages were purged and how to undo that, or erases them. RabbitMQ prints no count, so standard output has none.
+// finishPurge says how many messages were purged and how to undo that, or erases them. RabbitMQ prints no count, so it goes
+// to standard error.
 func (c *call) finishPurge(ctx context.Context, node Client, purged uint64, began time.Time) error {
 	text, queue := fmt.Sprintf("Messages purged: %d", purged), c.args[0]
 	if purged > 0 && !c.set["for-good"] && c.showsRemarks() {

@@ -115,8 +115,9 @@ func (a messageAdmin) forget(ctx context.Context, r selection.Forget) (selection
 // forgetRemovedOfVHost completes the destruction of a virtual host; see messageadmin.Service.ForgetVHost.
 func (a *adapter) forgetRemovedOfVHost(ctx context.Context, vhost string, until clock.Even) error {
 	if err := a.n.Triage.ForgetVHost(ctx, vhost, until); err != nil {
-		return admin.Errorf(admin.CodeUnavailable, "vhost '%s' is destroyed, but removed messages of its earlier queues may still be kept (%v); "+
-			"'warren messages count --removed any --by queue' lists them, and 'warren messages forget' erases them", vhost, err)
+		return admin.Errorf(admin.CodeUnavailable,
+			"vhost '%s' is destroyed, but removed messages of its earlier queues may still be kept (%v); "+
+				"'warren messages count --removed any --by queue' lists them, and 'warren messages forget' erases them", vhost, err)
 	}
 	return nil
 }

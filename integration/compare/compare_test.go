@@ -51,8 +51,9 @@ func readCompared(t *testing.T, name string) (all []compared) {
 	return all
 }
 
-// cut ends texts whose rest is each product's own: the diagnostics of a node that cannot be reached, the list of commands.
-var cut = regexp.MustCompile(`(?s)(Most common reasons for this are:|Available commands:).*`)
+// cut ends texts whose rest is each product's own: the diagnostics of a node that cannot be reached, the list of commands, and the
+// hint after a purge, which has a time.
+var cut = regexp.MustCompile(`(?s)(Most common reasons for this are:|Available commands:|--removed purged --since).*`)
 
 // elsewhere are the processes of mirrors: which nodes have them, and in what order, each cluster chooses.
 var elsewhere = regexp.MustCompile(`<rabbit[23]@localhost\.PID>`)

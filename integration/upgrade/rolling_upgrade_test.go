@@ -34,6 +34,7 @@ func TestUpgrades(t *testing.T) {
 			t.Run("rolling, two nodes", func(t *testing.T) { rollingUpgrade(t, old, 2) })
 			t.Run("held messages", func(t *testing.T) { heldMessagesStopTheUpgrade(t, old) })
 			t.Run("suspended listeners", func(t *testing.T) { suspendedDuringUpgrade(t, old) })
+			t.Run("removed messages", func(t *testing.T) { removedMessagesWaitForTheFlag(t, old) })
 			t.Run("tools", func(t *testing.T) { toolsDuringUpgrade(t, old) })
 			t.Run("disabled flag", func(t *testing.T) { nodeWaitsForDisabledFlag(t, build(t, all[i-1]), old) })
 			t.Run("rollback after a disabled flag", func(t *testing.T) { disabledFlagKeepsTheWayBack(t, build(t, all[i-1]), old) })
@@ -147,4 +148,38 @@ func suspendedDuringUpgrade(t *testing.T, old string) {
 	}
 	c.Ctl(3, "suspend_listeners")
 	harness.RefusedWith(t, gate(), 69, "no node would serve clients")
+}
+
+// removedMessagesWaitForTheFlag checks that no command takes a queue's messages for removed ones in a mixed cluster, and that the time
+// before the flag is unknown afterwards.
+func removedMessagesWaitForTheFlag(t *testing.T, old string) {
+	c, binary := startOld(t, 2, "", old), cluster.Binary(t)
+	upgrade := func(node int) {
+		c.StopNode(node)
+		install(c, binary, node)
+		c.StartNode(node)
+	}
+	messages := func(node int, line string) string {
+		script := fmt.Sprintf("%s messages %s -n %s; echo status $?", binary, line, c.Name(node))
+		out, _ := c.Shell(script).CombinedOutput() // the output has the status
+		return string(out)
+	}
+	upgrade(1)
+	harness.DeclareQueue(t, c, 1, "q")
+	for node := 1; node <= 2; node++ {
+		harness.PublishBodies(t, c, 1, "q", 1, 3, 10)
+		for _, line := range []string{"list q --removed any", "replay q --removed any --yes", "forget q --yes"} {
+			harness.HasAll(t, messages(node, line), "not kept before the feature flag warren_0_9", "status 69")
+		}
+		harness.HasAll(t, messages(node, "delete q --limit 1 --for-good --yes"), "1 deleted", "status 0")
+		if r := c.Tool("rabbitmqctl", node, "purge_queue", "q"); r.Code != 0 || r.Stderr != "Messages purged: 2\n" {
+			t.Errorf("a purge at node %d gives %+v", node, r)
+		}
+		c.Ctl(node, "purge_queue", "q", "--for-good")
+	}
+	upgrade(2)
+	enableAllFlags(t, c)
+	harness.PublishBodies(t, c, 1, "q", 1, 5, 10)
+	c.Ctl(2, "purge_queue", "q")
+	harness.HasAll(t, messages(2, "replay q --removed purged --yes"), "5 replayed", "Removals before", "warren_0_9", "status 69")
 }

@@ -32,7 +32,8 @@ func ParseCauses(texts ...string) (set backingqueue.Causes, _ error) {
 		case name == "any":
 			set = backingqueue.AnyCause
 		default:
-			return 0, fmt.Errorf("it takes purged, deleted, expired, maxlen, rejected, delivery_limit, acknowledged or any, not %.80q", name)
+			return 0, fmt.Errorf("it takes purged, deleted, expired, maxlen, rejected, delivery_limit, acknowledged or any, not %.80q",
+				name)
 		}
 	}
 	return set, nil

@@ -71,7 +71,9 @@ func TestLocalTextIsReadAsTheSameSecond(t *testing.T) {
 }
 
 func TestTokenCannotNameQueues(t *testing.T) {
-	c := RemovedCursor{Began: 5, Silent: []string{"b"}, After: ID{1, 2, 3}, BatchAfter: 4, Batch: &QueueBatch{Queues: []BatchQueue{{ID: 1}}}}
+	c := RemovedCursor{
+		Began: 5, Silent: []string{"b"}, After: ID{1, 2, 3}, BatchAfter: 4, Batch: &QueueBatch{Queues: []BatchQueue{{ID: 1}}},
+	}
 	got, err := ParseToken(c.Token())
 	if c.Batch = nil; err != nil || fmt.Sprint(got) != fmt.Sprint(c) {
 		t.Errorf("the token gives %v, %v", got, err)

@@ -126,7 +126,7 @@ class Queue extends View {
 
   // The texts of purge and delete follow the screen's figures, since messages keep arriving while the dialog is open.
   purge({ queue: { name, vhost }, at }) {
-    const text = (q) => `This removes all ready messages from all copies, for good: ${q.warren_figures_known ? `${plural('message', q.messages_ready + (q.messages_delayed ?? 0))} at present, and any that arrive until you purge` : 'their number is unknown'}.${q.messages_dlx > 0 ? ' Those that an unfinished restore holds back go, too.' : ''}`;
+    const text = (q) => `This removes all ready messages from all copies: ${q.warren_figures_known ? `${plural('message', q.messages_ready + (q.messages_delayed ?? 0))} at present, and any that arrive until you purge` : 'their number is unknown'}.${q.messages_dlx > 0 ? ' Those that an unfinished restore holds back go, too.' : ''}`;
     dialog({
       title: `Purge ${placed(name, vhost)}?`, text: () => text(this.data.queue), action: 'Purge', danger: true, commandOf: () => ctl('purge_queue', vhost, name),
       run: () => api.remove(at + '/contents?warren_report=true').finally(() => this.contentsChanged()),

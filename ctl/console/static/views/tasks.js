@@ -70,7 +70,7 @@ export const askToMove = (browsing, back) => ask(browsing, 'move', ({ to, rate }
 /** @param {Browsing} browsing */
 export const askToRemove = (browsing) => ask(browsing, 'delete', () => ({}), {
   title: `Remove ${meant(browsing)}?`, action: 'Remove', danger: true,
-  text: 'They are removed from all copies, for good. A message that is gone by then, or that a consumer holds, is skipped.',
+  text: 'They are removed from all copies. A message that is gone by then, or that a consumer holds, is skipped.',
 });
 
 /** @type {Record<string, string>} */

@@ -47,7 +47,9 @@ func (g guard) MayRead(ctx context.Context, name string, isEarlier bool) error {
 // StillHeld implements shelves.Guard.
 func (g guard) StillHeld(ctx context.Context, q *state.Queue, epoch uint64, seqs []uint64) (held []uint64, _ error) {
 	// A queue usually holds no message at all between the removed ones, which is cheap to find out.
-	step := selection.Step{Queue: q.ID, Detail: selection.Positions, Select: selection.Selection{After: seqs[0] - 1, Before: seqs[len(seqs)-1] + 1, Limit: 1}}
+	step := selection.Step{
+		Queue: q.ID, Detail: selection.Positions, Select: selection.Selection{After: seqs[0] - 1, Before: seqs[len(seqs)-1] + 1, Limit: 1},
+	}
 	found, err := g.s.step(ctx, q, &step, g.timeout, g.waits)
 	if err != nil || len(found.Hits) == 0 {
 		return nil, err

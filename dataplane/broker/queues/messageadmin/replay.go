@@ -68,10 +68,10 @@ func (r *run) refuseReplay(ctx context.Context) error {
 	case source.Name == "":
 		return door.Errorf(door.PreconditionFailed, "a replay needs the name of a queue")
 	case takesNoPublish(to):
-		return door.Errorf(door.PreconditionFailed, "queue '%s' is the broker's own, and takes no publishes; name another target with --to", to)
+		return door.Errorf(door.PreconditionFailed, "queue '%s' is the broker's own; name another target with --to", to)
 	case missing != nil && to == source.Name:
-		return door.Errorf(door.NotFound, "no queue '%s' in vhost '%s' to replay into; undelete or declare it, or name another target with --to",
-			to, source.Vhost)
+		return door.Errorf(door.NotFound,
+			"no queue '%s' in vhost '%s' to replay into; undelete or declare it, or name another target with --to", to, source.Vhost)
 	case missing != nil:
 		return missing
 	case source.ID != 0 && source.Status == state.QueueDown:

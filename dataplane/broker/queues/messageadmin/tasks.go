@@ -95,7 +95,8 @@ func (s *Service) newRun(o selection.TaskRequest, q *state.Queue, by Operator) (
 		publishStatus: func(selection.Task) {}, release: func() {},
 	}
 	r.status = selection.Task{
-		Node: s.cfg.Self, VHost: q.Vhost, Queue: q.Name, Verb: "delete", DryRun: o.DryRun, By: by.Name, Began: int64(clock.Read(s.cfg.Clock).Real),
+		Node: s.cfg.Self, VHost: q.Vhost, Queue: q.Name, Verb: "delete", DryRun: o.DryRun, By: by.Name,
+		Began: int64(clock.Read(s.cfg.Clock).Real),
 		State: selection.Running, Causes: []selection.Cause{},
 	}
 	r.up, err = s.currentIncarnation()
@@ -137,7 +138,8 @@ func (s *Service) launch(ctx context.Context, r *run) (*task, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pruneAndCountRunning(t.owner) >= mostRunning {
-		return nil, door.Errorf(door.ResourceError, "%s runs %d moves, deletions and replays for %s already; wait for one, or cancel it", s.cfg.Self, mostRunning, t.owner)
+		return nil, door.Errorf(door.ResourceError, "%s runs %d moves, deletions and replays for %s already; wait for one, or cancel it",
+			s.cfg.Self, mostRunning, t.owner)
 	}
 	life, t.cancel = context.WithCancelCause(life)
 	r.status.ID = s.newID()

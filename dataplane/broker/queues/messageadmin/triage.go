@@ -69,9 +69,9 @@ type Config struct {
 	Present func() (Incarnation, bool)
 }
 
-// Service searches, moves, deletes, imports and replays messages with the permissions of the context's rights.Principal. Without one it acts
-// for a command-line tool, which may do everything. Its methods may be called from any goroutine. Refusals are *door.Error; other errors
-// wrap ErrUnavailable.
+// Service searches, moves, deletes, imports and replays messages with the permissions of the context's rights.Principal. Without a
+// principal it acts for a command-line tool, which may do everything. Its methods may be called from any goroutine. Refusals are
+// *door.Error; other errors wrap ErrUnavailable.
 type Service struct {
 	cfg               Config
 	changesInProgress atomic.Int64 // batches that are changing messages now; see changeUnlessSealed

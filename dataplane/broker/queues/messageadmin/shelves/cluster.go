@@ -74,7 +74,8 @@ func (c *Cluster) IsEnabled() (enabled bool) {
 // RefuseIfDisabled returns the refusal of a command that needs removed messages to be kept.
 func (c *Cluster) RefuseIfDisabled() error {
 	if !c.IsEnabled() {
-		return door.Errorf(door.PreconditionFailed, "%v; when all nodes run 0.9, run 'rabbitmqctl enable_feature_flag all'", removed.ErrNotStarted)
+		return door.Errorf(door.PreconditionFailed, "%v; when all nodes run 0.9, run 'rabbitmqctl enable_feature_flag all'",
+			removed.ErrNotStarted)
 	}
 	return nil
 }

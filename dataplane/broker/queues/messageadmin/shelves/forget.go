@@ -38,7 +38,8 @@ func (c *Cluster) Forget(ctx context.Context, scope state.ErasureScope, until cl
 	}
 	isKnown := slices.ContainsFunc(answers, func(a answer[surveyAnswer]) bool { return len(a.body.Queues) > 0 })
 	if scope.Name != "" && scope.Queue == 0 && !isKnown && len(p.silent) == 0 {
-		return nil, door.Errorf(door.NotFound, "no queue '%s' in vhost '%s', and no removed messages of an earlier one", scope.Name, scope.Vhost)
+		return nil, door.Errorf(door.NotFound, "no queue '%s' in vhost '%s', and no removed messages of an earlier one", scope.Name,
+			scope.Vhost)
 	}
 	now, behind := latestTime(answers)
 	outdated := c.cfg.Clock.Time().Add(-max(c.cfg.KeepingTime, leastErasureTime).Milliseconds())
@@ -55,10 +56,14 @@ func Orders(erasures []state.Erasure, now clock.Even) (orders []removed.Forget) 
 		// A destroyed queue removes nothing any more, so any time will do that is later than its master's clock can have shown.
 		until := cmp.Or(e.Until, now.Add(time.Hour.Milliseconds()))
 		if e.Scope.Queue != 0 {
-			orders = append(orders, removed.Forget{Number: e.Number, Queue: removed.Queue{ID: backingqueue.ID(e.Scope.Queue)}, Until: until})
+			orders = append(orders, removed.Forget{
+				Number: e.Number, Queue: removed.Queue{ID: backingqueue.ID(e.Scope.Queue)}, Until: until,
+			})
 		}
 		if e.Scope.Name != "" || e.Scope.IsWholeVhost() {
-			orders = append(orders, removed.Forget{Number: e.Number, Queue: removed.Queue{VHost: e.Scope.Vhost, Name: e.Scope.Name}, Until: until})
+			orders = append(orders, removed.Forget{
+				Number: e.Number, Queue: removed.Queue{VHost: e.Scope.Vhost, Name: e.Scope.Name}, Until: until,
+			})
 		}
 	}
 	return orders

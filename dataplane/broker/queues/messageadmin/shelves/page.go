@@ -129,7 +129,10 @@ func (s *Search) searchPage(
 	step := selection.Step{Select: s.request.Select, Detail: s.request.Detail, By: s.request.By, Truncate: s.request.Truncate}
 	step.Select.IDs, step.Select.After, step.Select.Before, step.Select.Limit = nil, 0, 0, limit
 	q, err := s.open(ctx, of)
-	if err != nil {
+	if err != nil && q == nil && s.request.Queue == "" { // the queue was deleted during the search, and so is not the user's any more
+		s.at.After = selection.ID{Queue: of.ID + 1}
+		return found, nil, nil
+	} else if err != nil {
 		return found, nil, err
 	}
 	if p, err = s.nextPage(ctx, of, s.forReplay || step.ReadsContent()); err != nil || len(p.seqs) == 0 {
@@ -152,17 +155,25 @@ func (s *Search) searchPage(
 	return r.StepResult, p, err
 }
 
-// leaveOutHeld takes the messages out of the page that are in their queue all the same. q is nil if the queue was deleted.
-func (p *Page) leaveOutHeld(ctx context.Context, q *state.Queue, caveats *selection.Caveats) error {
-	if q == nil {
-		return nil
+// leaveOutHeld takes the messages out of the page that are in their queue all the same. A search does without that if the queue is down,
+// and a replay waits for the queue. q is nil if the queue was deleted.
+func (p *Page) leaveOutHeld(ctx context.Context, q *state.Queue, caveats *selection.Caveats) (err error) {
+	s := p.search
+	if q != nil && (q.Status != state.QueueDown || s.forReplay) {
+		var held []uint64
+		if held, err = s.guard.StillHeld(ctx, q, p.epoch, p.seqs); err == nil {
+			p.seqs = slices.DeleteFunc(p.seqs, func(seq uint64) bool { return has(held, seq) })
+			return nil
+		}
+		q = s.record(q.ID) // the queue may have been deleted or gone down meanwhile
 	}
-	if q.Status == state.QueueDown && !p.search.forReplay {
+	switch {
+	case q == nil:
+		return nil
+	case q.Status == state.QueueDown && !s.forReplay:
 		caveats.AddNote("A queue that is down may still hold some of these messages, if a crash has undone their removal.")
 		return nil
 	}
-	held, err := p.search.guard.StillHeld(ctx, q, p.epoch, p.seqs)
-	p.seqs = slices.DeleteFunc(p.seqs, func(seq uint64) bool { return has(held, seq) })
 	return err
 }
 

@@ -15,7 +15,9 @@ import (
 // SearchForReplay is Search for the positions of the messages that a task replays. Each page fits into memory, and no removal that the
 // replay itself causes falls into the time of the search.
 func (c *Cluster) SearchForReplay(ctx context.Context, o selection.TaskRequest, guard Guard) (*Search, error) {
-	s, err := c.Search(ctx, selection.Search{VHost: o.VHost, Queue: o.Queue, Removed: o.Removed, Select: o.Select, Detail: selection.Positions}, guard)
+	s, err := c.Search(ctx, selection.Search{
+		VHost: o.VHost, Queue: o.Queue, Removed: o.Removed, Select: o.Select, Detail: selection.Positions,
+	}, guard)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +67,8 @@ func (p *Page) MarkReplayed(ctx context.Context, seqs []uint64) error {
 func (s *Search) Claim(ctx context.Context) (release func(), _ error) {
 	name := queueName{s.request.VHost, s.request.Queue}
 	refusal := func(node string) error {
-		return door.Errorf(door.ResourceLocked, "node %s is replaying messages of queue '%s' already; wait for that task, or cancel it", node, name.Name)
+		return door.Errorf(door.ResourceLocked, "node %s is replaying messages of queue '%s' already; wait for that task, or cancel it",
+			node, name.Name)
 	}
 	s.mu.Lock()
 	taken := s.replaying[name]

@@ -36,10 +36,11 @@ type rig struct {
 	mu    sync.Mutex
 	calls map[string]int // by node and method
 
-	held      []uint64 // the positions that every master holds
-	isTenant  bool     // the user may not read earlier queues, nor the queue "secret"
-	longest   int      // the most bytes of bodies in one step
-	lastSteps int
+	held       []uint64 // the positions that every master holds
+	failMaster func()   // if set, runs while a master is asked in vain
+	isTenant   bool     // the user may not read earlier queues, nor the queue "secret"
+	longest    int      // the most bytes of bodies in one step
+	lastSteps  int
 }
 
 type node struct {
@@ -73,15 +74,16 @@ func (r *rig) start(name string) {
 	must.Succeed(r.t, err)
 	r.t.Cleanup(func() { _ = n.store.Close() })
 	n.store.KeepRemoved(removed.Settings{
-		Time: time.Hour, Bytes: 1 << 30, Now: func() (clock.Even, bool) { return now(), true }, Exists: func(backingqueue.ID) bool { return true },
+		Time: time.Hour, Bytes: 1 << 30, Now: func() (clock.Even, bool) { return now(), true },
+		Exists: func(backingqueue.ID) bool { return true },
 		Forgets: func(after uint64) (orders []removed.Forget) {
 			r.meta.View(func(s *state.State) { orders = Orders(s.Erasures(after), now()) })
 			return orders
 		},
 	}, now())
 	n.Cluster = New(Config{
-		Self: name, Log: log, View: r.meta.View, Propose: r.meta.Propose, Clock: clock.Standalone(time.Now), Peers: r, KeepingTime: time.Hour,
-		Shelf: n.store.Removed().View, IsNearAlarm: func() bool { return n.isFull },
+		Self: name, Log: log, View: r.meta.View, Propose: r.meta.Propose, Clock: clock.Standalone(time.Now), Peers: r,
+		KeepingTime: time.Hour, Shelf: n.store.Removed().View, IsNearAlarm: func() bool { return n.isFull },
 		Reserve: func(context.Context) (func(), error) { return func() {}, nil },
 	})
 	n.Register(func(method string, h link.CallHandler) { n.handlers[method] = h })
@@ -113,6 +115,10 @@ func (r *rig) MayRead(_ context.Context, name string, isEarlier bool) error {
 }
 
 func (r *rig) StillHeld(context.Context, *state.Queue, uint64, []uint64) ([]uint64, error) {
+	if r.failMaster != nil {
+		r.failMaster()
+		return nil, errors.New("no master answers")
+	}
 	return r.held, nil
 }
 
@@ -159,7 +165,9 @@ func (r *rig) remove(q *state.Queue, m removal, nodes ...string) {
 		copy := r.copyOf(q, n)
 		for _, seq := range m.seqs {
 			body := fmt.Appendf(make([]byte, 0, m.size), "%s/%d", q.Name, seq)
-			_, err := copy.Append(backingqueue.Entry{Seq: seq, Message: message.Message{Persistent: true, Body: body[:max(len(body), m.size)]}})
+			_, err := copy.Append(backingqueue.Entry{
+				Seq: seq, Message: message.Message{Persistent: true, Body: body[:max(len(body), m.size)]},
+			})
 			must.Succeed(r.t, err)
 		}
 		_, err := copy.RemoveAndKeep([]backingqueue.Range{{First: 0, Last: 1 << 40}}, backingqueue.Removal{
@@ -170,7 +178,9 @@ func (r *rig) remove(q *state.Queue, m removal, nodes ...string) {
 }
 
 func listing(queue string, causes backingqueue.Causes) selection.Search {
-	return selection.Search{VHost: "/", Queue: queue, Removed: &selection.Removals{Causes: causes}, Detail: selection.Contents, Truncate: 1 << 30}
+	return selection.Search{
+		VHost: "/", Queue: queue, Removed: &selection.Removals{Causes: causes}, Detail: selection.Contents, Truncate: 1 << 30,
+	}
 }
 
 var purged = backingqueue.CausesOf(backingqueue.Purged)
@@ -193,7 +203,8 @@ func (r *rig) search(s selection.Search) (out result) {
 		must.Succeed(r.t, err)
 		bytes := 0
 		for i, hit := range found.Hits {
-			out.bodies, out.ids = append(out.bodies, strings.TrimRight(string(hit.Content.Body), "\x00")), append(out.ids, found.ID(&found.Hits[i]))
+			out.bodies = append(out.bodies, strings.TrimRight(string(hit.Content.Body), "\x00"))
+			out.ids = append(out.ids, found.ID(&found.Hits[i]))
 			if bytes += len(hit.Content.Body); hit.Content.Replayed {
 				out.replayed++
 			}
@@ -224,6 +235,7 @@ func bodies(queue string, seqs ...uint64) (all []string) {
 func (r *rig) want(got result, want ...[]string) {
 	r.t.Helper()
 	if all := slices.Concat(want...); !slices.Equal(got.bodies, all) || !got.IsComplete() {
-		r.t.Errorf("found %d messages %.200s with %+v, want %d: %.200s", len(got.bodies), fmt.Sprint(got.bodies), got.Caveats, len(all), fmt.Sprint(all))
+		r.t.Errorf("found %d messages %.200s with %+v, want %d: %.200s", len(got.bodies), fmt.Sprint(got.bodies), got.Caveats, len(all),
+			fmt.Sprint(all))
 	}
 }

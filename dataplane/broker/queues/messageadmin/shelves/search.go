@@ -98,7 +98,8 @@ func (s *Search) resolveTimes(now clock.Even) error {
 	text := func(t clock.Even) string { return calendar.Real(t).Time().UTC().Format(time.RFC3339) }
 	switch {
 	case since > until:
-		return door.Errorf(door.PreconditionFailed, "since (%s) is later than until (%s); swap them, or give dates", text(since), text(until))
+		return door.Errorf(door.PreconditionFailed, "since (%s) is later than until (%s); swap them, or give dates", text(since),
+			text(until))
 	case since > now.Add(selection.ClockTolerance.Milliseconds()):
 		return door.Errorf(door.PreconditionFailed, "since (%s) lies in the future; the cluster's time is %s", text(since), text(now))
 	}
@@ -107,7 +108,9 @@ func (s *Search) resolveTimes(now clock.Even) error {
 }
 
 func (s *Search) surveyAll(ctx context.Context) ([]answer[surveyAnswer], error) {
-	r := surveyRequest{Of: queueName{s.request.VHost, s.request.Queue}, After: s.at.BatchAfter, Causes: s.request.Removed.Causes, When: s.when}
+	r := surveyRequest{
+		Of: queueName{s.request.VHost, s.request.Queue}, After: s.at.BatchAfter, Causes: s.request.Removed.Causes, When: s.when,
+	}
 	return askAll[surveyAnswer](ctx, s.panel, callSurvey, r)
 }
 

@@ -37,7 +37,8 @@ func TestListsOfAllNodesAreMergedInOrder(t *testing.T) {
 		}
 		s.Select, s.By = selection.Selection{}, []selection.Facet{"removal", "queue"}
 		groups := r.search(s).tally.Groups
-		if len(groups) != 2 || groups[0].Messages != 3021 || groups[1].Messages != 10 || groups[1].Values != (selection.Values{"expired", "q"}) {
+		if len(groups) != 2 || groups[0].Messages != 3021 || groups[1].Messages != 10 ||
+			groups[1].Values != (selection.Values{"expired", "q"}) {
 			t.Errorf("the groups are %v", groups)
 		}
 	})
@@ -114,7 +115,8 @@ func TestSilentNodeDelaysOneStepAndMattersOnlyWithTheLastCopy(t *testing.T) {
 			t.Errorf("%d steps have taken %v", r.lastSteps, took)
 		}
 		for _, name := range []string{"single", "misspelt"} {
-			if got := r.search(listing(name, purged)); len(got.Unknown) != 1 || !strings.HasSuffix(got.Unknown[0].Reason, b+" does not answer") {
+			if got := r.search(listing(name, purged)); len(got.Unknown) != 1 ||
+				!strings.HasSuffix(got.Unknown[0].Reason, b+" does not answer") {
 				t.Errorf("%s: found %+v", name, got)
 			}
 		}
@@ -155,7 +157,9 @@ func TestSearchOfAVhostGoesThroughSeveralBatches(t *testing.T) {
 }
 
 func (r *rig) replaySearch(node string) *Search {
-	s, err := r.nodes[node].SearchForReplay(r.t.Context(), selection.TaskRequest{VHost: "/", Queue: "q", Removed: listing("q", purged).Removed}, r)
+	s, err := r.nodes[node].SearchForReplay(r.t.Context(), selection.TaskRequest{
+		VHost: "/", Queue: "q", Removed: listing("q", purged).Removed,
+	}, r)
 	must.Succeed(r.t, err)
 	return s
 }
@@ -239,6 +243,20 @@ func TestKeptDescribesOnlyTheRecentPurge(t *testing.T) {
 		}
 		if time.Sleep(time.Minute); kept() != (selection.Kept{}) {
 			t.Error("an earlier purge counts")
+		}
+	})
+}
+
+func TestSearchGoesOnIfItsQueueGoesDownOrIsDeleted(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.purge(r.declare("q", a), 1, 2, a)
+		r.failMaster = func() { r.meta.Must(&state.DeleteQueue{Vhost: "/", Name: "q"}) }
+		r.want(r.search(listing("q", purged)), bodies("q", 1, 2))
+
+		r.purge(r.meta.Declare("away", c), 1, 1, a)
+		r.failMaster = func() { r.meta.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: c, Incarnation: 1}}}) }
+		if got := r.search(listing("away", purged)); len(got.bodies) != 1 || !strings.Contains(strings.Join(got.Notes, " "), "is down") {
+			t.Errorf("found %+v", got)
 		}
 	})
 }

@@ -154,10 +154,12 @@ func (c *Cluster) scan(v *removed.View, r scanRequest) (a scanAnswer, _ error) {
 	if n := len(listed); n == r.Span && listed[n-1].Epoch == r.Epoch { // a mirror that lagged may have noted more messages since its list
 		a.Reached = min(a.Reached, listed[n-1].Seq)
 	}
-	in := &cursor{view: v, messages: slices.DeleteFunc(listed, func(m removed.Message) bool { return m.Epoch != r.Epoch || !has(r.Seqs, m.Seq) })}
+	isUnwanted := func(m removed.Message) bool { return m.Epoch != r.Epoch || !has(r.Seqs, m.Seq) }
+	in := &cursor{view: v, messages: slices.DeleteFunc(listed, isUnwanted)}
 	r.Step.Horizon.End, r.Step.Horizon.Epoch = math.MaxUint64, r.Epoch
 	source := selection.Copy{
-		Cursor: in, EpochOf: func(uint64) uint64 { return r.Epoch }, Calendar: c.cfg.Clock.Calendar(), RemovalOf: in.removalOf, Name: r.Name,
+		Cursor: in, EpochOf: func(uint64) uint64 { return r.Epoch }, Calendar: c.cfg.Clock.Calendar(), RemovalOf: in.removalOf,
+		Name: r.Name,
 	}
 	if a.Found, err = source.Scan(&r.Step); !a.Found.Done {
 		a.Reached = a.Found.After

@@ -131,13 +131,15 @@ func (q *inquiry) judge(to *selection.Caveats) {
 	}
 	// The keeping time has moved on during the search, and the nodes' clocks differ. Neither makes a search for the whole time incomplete.
 	if limit := oldest.Add(-q.elapsed - skew); q.when.From != 0 && q.when.From < limit || q.when.Until < limit {
-		q.addUnknown(to, removed.Interval{Until: min(oldest, q.when.Until)}, 0, "they are older than the keeping time (warren.keep_deleted)")
+		q.addUnknown(to, removed.Interval{Until: min(oldest, q.when.Until)}, 0,
+			"they are older than the keeping time (warren.keep_deleted)")
 	}
 	start := max(oldest.Add(skew), q.forgotten+1)
 	if q.forgotten >= max(q.when.From, oldest) && !q.ofVhost {
 		to.AddNote(fmt.Sprintf("An operator has erased earlier removals of '%s'.", q.name))
 	}
-	open := times{q.when}.without(times{{Until: start - 1}}).without(q.union(func(c queueCoverage) []removed.Interval { return c.Asked.Known() }))
+	known := q.union(func(c queueCoverage) []removed.Interval { return c.Asked.Known() })
+	open := times{q.when}.without(times{{Until: start - 1}}).without(known)
 	switch {
 	case q.when.From > q.when.Until:
 		return
@@ -209,7 +211,7 @@ func (q *inquiry) explain(period removed.Interval) string {
 	case len(q.silent) > 0:
 		reasons = []string{"no node that answers had a complete copy of the queue then"}
 	default:
-		return "no node had a complete copy of the queue then, or the policy key keep-removed or the feature flag warren_0_9 had nothing kept"
+		return "no node had a complete copy of the queue then, or keep-removed was none, or the feature flag warren_0_9 was not enabled"
 	}
 	return sentence(append(reasons, q.silences()...))
 }

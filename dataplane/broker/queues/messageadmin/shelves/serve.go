@@ -1,7 +1,6 @@
 package shelves
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -185,14 +184,20 @@ func has(seqs []uint64, seq uint64) bool {
 type cursor struct {
 	view     *removed.View
 	messages []removed.Message
+	at       int // an index into messages
 	damaged  []uint64
 	failure  error
 }
 
-// from returns the messages from a position on.
+// from returns the messages from a position on. Callers go through the positions in order, so it looks near its last result.
 func (c *cursor) from(seq uint64) []removed.Message {
-	i, _ := slices.BinarySearchFunc(c.messages, seq, func(m removed.Message, seq uint64) int { return cmp.Compare(m.Seq, seq) })
-	return c.messages[i:]
+	for c.at > 0 && c.messages[c.at-1].Seq >= seq {
+		c.at--
+	}
+	for c.at < len(c.messages) && c.messages[c.at].Seq < seq {
+		c.at++
+	}
+	return c.messages[c.at:]
 }
 
 func (c *cursor) removalOf(seq uint64) (backingqueue.Cause, clock.Even) {

@@ -1,6 +1,7 @@
 package removed
 
 import (
+	"errors"
 	"fmt"
 	"path"
 	"sync/atomic"
@@ -34,6 +35,8 @@ type aheadRecord struct {
 	Notes []keyedNote `msgpack:"n"`
 	// MissingFrom is the time from which notes may be missing, or Forever.
 	MissingFrom clock.Even `msgpack:"m"`
+	// LacksNotes says that even the notes of operators' removals may be missing from that time on, because the log had no room for them.
+	LacksNotes bool `msgpack:"l,omitempty"`
 }
 
 type keyedNote struct {
@@ -102,8 +105,21 @@ func (s *Shelf) writeAhead() error {
 	if len(next.Notes) > 0 {
 		a.hasNotes[a.active].Store(true)
 	}
-	batch, _ := a.halves[a.active].encode(nil, &next)
-	return a.halves[a.active].write(batch)
+	half := &a.halves[a.active]
+	batch, _ := half.encode(nil, &next)
+	err := half.write(batch)
+	if err == nil {
+		return nil
+	}
+	// The store's reserve is meant for removals, so only the time of the notes may use it.
+	short := aheadRecord{MissingFrom: next.MissingFrom, LacksNotes: len(next.Notes) > 0}
+	for _, n := range next.Notes {
+		short.MissingFrom = min(short.MissingFrom, n.Note.When.From)
+	}
+	batch, _ = half.encode(nil, &short)
+	half.fs = s.o.ReserveFS
+	defer func() { half.fs = s.o.FS }()
+	return errors.Join(err, half.write(batch))
 }
 
 // roll writes the pending notes, and then clears the half of the log that has covered them. With final, no removal follows. The caller holds
@@ -162,19 +178,25 @@ func (s *Shelf) writeAllNotes() error {
 // readAhead reads the log at a start.
 func (s *Shelf) readAhead() {
 	a := &s.ahead
-	missingFrom := Forever
+	gap := Gap{Interval{Forever, Forever}, backingqueue.AnyCause &^ backingqueue.ByOperator, Crashed}
 	for i := range a.halves {
 		a.halves[i] = recordLog{fs: s.o.FS, path: path.Join(s.o.Dir, fmt.Sprint("AHEAD.", i))}
-		readLog(&a.halves[i], func(r *aheadRecord, _ extent) {
-			a.found, missingFrom, a.crashed = append(a.found, r.Notes...), min(missingFrom, r.MissingFrom), true
+		visit := func(r *aheadRecord, _ extent) {
+			a.found, gap.When.From, a.crashed = append(a.found, r.Notes...), min(gap.When.From, r.MissingFrom), true
 			a.hasNotes[i].Store(true)
-		})
+			if r.LacksNotes {
+				gap.Causes = backingqueue.AnyCause
+			}
+		}
+		if _, err := readLog(&a.halves[i], visit); err != nil {
+			visit(&aheadRecord{MissingFrom: s.state.Alive.Add(-rollMillis), LacksNotes: true}, extent{})
+		}
 	}
 	for _, n := range a.found {
 		s.fileOf(n.Key) // so that the store's recovery offers the file
 	}
-	if missingFrom != Forever {
-		s.addNodeGap(Gap{Interval{missingFrom, Forever}, backingqueue.AnyCause &^ backingqueue.ByOperator, Crashed})
+	if gap.When.From != Forever {
+		s.addNodeGap(gap)
 	}
 }
 

@@ -86,7 +86,7 @@ type period struct {
 }
 
 // wholeLife is the one period of a copy that has followed its queue from the start, with the default policy. Most copies have no other, so
-// it is not stored.
+// it is stored as one bit.
 var wholeLife = period{When: Interval{0, Forever}, Keep: backingqueue.KeepUnconsumed}
 
 func isWholeLife(periods []period) bool {
@@ -109,7 +109,7 @@ func periodsAfter(periods []period, k backingqueue.Keeping) (_ []period, changed
 		switch {
 		case last.Keep == k.Keep && (open || k.Resumed):
 			last.When.Until, last.Certain = Forever, k.At
-			return periods, !open && !isWholeLife(periods)
+			return periods, !open
 		case k.Keep == backingqueue.KeepNone && !k.Resumed:
 			last.interrupt(k.At)
 		case open || k.Resumed:
@@ -118,7 +118,7 @@ func periodsAfter(periods []period, k backingqueue.Keeping) (_ []period, changed
 	}
 	if k.FromStart {
 		next.When.From = 0
-		return []period{next}, next.Keep != wholeLife.Keep || len(periods) > 0
+		return []period{next}, true
 	}
 	return append(periods[max(0, len(periods)+1-maxPeriods):], next), true
 }

@@ -38,7 +38,10 @@ type file struct {
 	lost   bool // the messages are gone, and the shares have yet to become gaps
 	erase  bool // the file may hold forgotten messages, so it must be sieved
 
-	notes recordLog // guarded by Shelf.work
+	// Shelf.work guards these fields.
+	notes       recordLog
+	mayBeTorn   bool // the notes have not been read since a crash
+	failedReads int
 }
 
 // wanted counts wanted messages and their bytes. byOperator is the part of the bytes that operators have purged or deleted.
@@ -123,7 +126,8 @@ func (s *Shelf) pathOf(key record.Key, suffix string) string {
 func (s *Shelf) fileOf(key record.Key) *file {
 	f := s.files[key]
 	if f == nil {
-		f = &file{key: key, shares: map[shareID]*share{}, loaded: true, notes: recordLog{fs: s.o.FS, path: s.pathOf(key, notesSuffix)}}
+		f = &file{key: key, shares: map[shareID]*share{}, loaded: true, erase: s.toErase[key]}
+		f.notes = recordLog{fs: s.o.FS, path: s.pathOf(key, notesSuffix)}
 		s.files[key] = f
 	}
 	return f
@@ -170,36 +174,48 @@ func (s *Shelf) list(names []string) {
 	}
 }
 
-// load counts the notes of a file anew, unless the file is loaded. The caller holds s.work.
-func (s *Shelf) load(f *file) {
+// mostFailedReads is how often the notes of a file are read in vain before they count as damaged.
+const mostFailedReads = 10
+
+// load counts the wanted notes of a file anew, unless the file is loaded. The caller holds s.work.
+func (s *Shelf) load(f *file) error {
 	s.mu.Lock()
 	loaded := f.loaded
 	s.mu.Unlock()
 	if loaded {
-		return
+		return nil
 	}
 	counted := &file{shares: map[shareID]*share{}}
 	count := func(n *note, at extent) {
 		if s.isForgotten(n) {
 			counted.erase = true
-		} else if sh := counted.count(n); at != (extent{}) {
-			sh.lastNote = at
+		} else if n.When.Until >= s.oldest {
+			sh := counted.count(n)
+			sh.lastNote = cmp.Or(at, sh.lastNote)
 		}
 	}
-	intact := readLog(&f.notes, count)
+	intact, err := readLog(&f.notes, count)
+	if err != nil {
+		if f.failedReads++; f.failedReads < mostFailedReads {
+			return err
+		}
+		f.notes.size = 0
+	}
 	if !intact {
 		_ = f.notes.write(nil) // cuts the log; after a failure, the next start meets the damage again
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !intact && !s.ahead.crashed { // after a crash, the log ahead accounts for a torn write
+	if !intact && (err != nil || !f.mayBeTorn) { // the log ahead accounts for a write that a crash has torn
 		s.o.Log.Warn("some notes of removed messages are damaged", "file", f.notes.path)
 		s.addNodeGap(Gap{Interval{counted.wanted.when.Until, s.state.Alive}, backingqueue.AnyCause, Damaged})
 	}
+	f.mayBeTorn, f.failedReads = false, 0
 	for _, n := range f.pending {
 		count(n, extent{})
 	}
 	f.shares, f.wanted, f.erase, f.loaded = counted.shares, counted.wanted, f.erase || counted.erase, true
+	return nil
 }
 
 // Wants reports whether the file with a key has notes, so that the store should offer it to Take.

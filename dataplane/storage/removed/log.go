@@ -77,8 +77,11 @@ func openOrCreate(fsys vfs.FS, name string) (f vfs.File, created bool, err error
 
 // readLog visits the records of a log up to the first that is not whole. intact is false if that has left bytes unread. A missing file is
 // an empty log.
-func readLog[T any](l *recordLog, visit func(value *T, at extent)) (intact bool) {
+func readLog[T any](l *recordLog, visit func(value *T, at extent)) (intact bool, _ error) {
 	content, err := vfs.ReadFile(l.fs, l.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, err
+	}
 	for l.size = 0; l.size+int64(logFrames.FrameSize()) < int64(len(content)); {
 		at := extent{l.size, int64(logFrames.FrameSize()) + int64(binary.LittleEndian.Uint32(content[l.size:]))}
 		value := new(T)
@@ -88,7 +91,7 @@ func readLog[T any](l *recordLog, visit func(value *T, at extent)) (intact bool)
 		visit(value, at)
 		l.size = at.end()
 	}
-	return l.size == int64(len(content)) && (err == nil || errors.Is(err, fs.ErrNotExist))
+	return l.size == int64(len(content)), nil
 }
 
 func decodeRecord(b []byte, at extent, value any) error {

@@ -142,7 +142,9 @@ func (s *Shelf) writeNotes() error {
 		return err
 	}
 	for _, f := range slices.SortedFunc(maps.Keys(due), compareKeys) {
-		s.load(f)
+		if err := s.load(f); err != nil {
+			return err
+		}
 		s.mu.Lock()
 		notes := f.pending[:due[f]]
 		s.mu.Unlock()

@@ -26,11 +26,12 @@ type mark struct {
 	Seqs  *roaring64.Bitmap `msgpack:"s"`
 }
 
-func (r *replayed) load() {
+func (r *replayed) load() (err error) {
 	if !r.loaded {
-		readLog(&r.log, func(marks *[]mark, _ extent) { r.marks = append(r.marks, *marks...) })
-		r.loaded = true
+		_, err = readLog(&r.log, func(marks *[]mark, _ extent) { r.marks = append(r.marks, *marks...) })
+		r.loaded = err == nil
 	}
+	return err
 }
 
 // MarkReplayed durably records that messages of a queue have been replayed.
@@ -47,7 +48,6 @@ func (v *View) MarkReplayed(queue backingqueue.ID, positions []Position) error {
 		m.Seqs.RunOptimize()
 	}
 	r := &s.replayed
-	r.load()
 	r.marks = append(r.marks, marks...)
 	batch, _ := r.log.encode(nil, marks)
 	if err := r.log.write(batch); err != nil {
@@ -59,7 +59,6 @@ func (v *View) MarkReplayed(queue backingqueue.ID, positions []Position) error {
 // Replayed returns by epoch the positions from first to last that are marked in a queue.
 func (v *View) Replayed(queue backingqueue.ID, first, last Position) map[uint64]*roaring64.Bitmap {
 	r := &v.shelf.replayed
-	r.load()
 	found := map[uint64]*roaring64.Bitmap{}
 	for _, m := range r.marks {
 		if m.Queue != queue || (Position{m.Epoch, m.Seqs.Maximum()}).Compare(first) < 0 || (Position{m.Epoch, m.Seqs.Minimum()}).Compare(last) > 0 {
@@ -84,7 +83,9 @@ func (v *View) Replayed(queue backingqueue.ID, first, last Position) map[uint64]
 func (s *Shelf) expireReplayed() {
 	const leastMillis = 24 * 3600_000
 	r := &s.replayed
-	r.load()
+	if r.load() != nil {
+		return // the next search reports the failure
+	}
 	before := len(r.marks)
 	r.marks = slices.DeleteFunc(r.marks, func(m mark) bool { return m.At < min(s.oldest, s.now.Add(-leastMillis)) })
 	if len(r.marks) < before {

@@ -80,11 +80,12 @@ func (s *Shelf) View(use func(*View) error) error {
 	s.mu.Lock()
 	unloaded := s.filesWhere(func(f *file) bool { return !f.loaded })
 	s.mu.Unlock()
+	err := errors.Join(s.makeDir(), s.replayed.load())
 	for _, f := range unloaded {
-		s.load(f)
+		err = errors.Join(err, s.load(f))
 	}
-	if err := errors.Join(s.makeDir(), s.writeNotes()); err != nil {
-		return fmt.Errorf("write the notes of removed messages: %w", err)
+	if err := errors.Join(err, s.writeNotes()); err != nil {
+		return fmt.Errorf("use the notes of removed messages: %w", err)
 	}
 	_ = s.deleteLost() // the gaps are recorded in any case, and the tending logs a failure of the disk
 	v := &View{shelf: s, in: reader{shelf: s}}

@@ -19,15 +19,18 @@ import (
 
 // Options connects a Shelf to its store.
 type Options struct {
-	FS  vfs.FS
-	Dir string // created by Start
-	Log *slog.Logger
+	// ReserveFS is FS, but may use the space that the store reserves for a full disk.
+	FS, ReserveFS vfs.FS
+	Dir           string // created by Start
+	Log           *slog.Logger
 	// FileSize is the size, in bytes, at which a new gathering file begins.
 	FileSize int64
 	// FlushJournal waits until all removals so far are durable.
 	FlushJournal func() error
 	// OpenLive returns a reader of the store's file with a key, or nil. The reader fails once the file has moved.
 	OpenLive func(record.Key) io.ReaderAt
+	// LiveKeys returns the keys of all files of the store.
+	LiveKeys func() []record.Key
 	// Discard deletes a file, in steps unless hurry is set.
 	Discard func(path string, size int64, hurry bool) error
 	// Room returns how many bytes are free above the disk alarm, and Memory how many bytes of memory the Shelf may take.
@@ -63,6 +66,8 @@ type Shelf struct {
 	files   map[record.Key]*file
 	periods map[backingqueue.ID][]period
 	gaps    map[shareID]queueGap
+	// toErase has the files that may hold bytes of forgotten messages, also those without notes so far.
+	toErase map[record.Key]bool
 	state   storedState
 	changed bool // STATE is out of date
 	off     bool // the settings keep nothing
@@ -87,7 +92,7 @@ type Shelf struct {
 func Open(o Options) *Shelf {
 	s := &Shelf{
 		o: o, wake: make(chan struct{}, 1), files: map[record.Key]*file{}, periods: map[backingqueue.ID][]period{},
-		gaps: map[shareID]queueGap{}, forgotten: Forgotten{},
+		gaps: map[shareID]queueGap{}, forgotten: Forgotten{}, toErase: map[record.Key]bool{},
 		stateFile: recordLog{fs: o.FS, path: path.Join(o.Dir, "STATE")},
 		replayed:  replayed{log: recordLog{fs: o.FS, path: path.Join(o.Dir, "REPLAYED")}},
 	}
@@ -100,7 +105,7 @@ func Open(o Options) *Shelf {
 	s.list(names)
 	s.readAhead()
 	for _, f := range s.files {
-		f.erase = s.state.Erased < s.lastForget
+		f.mayBeTorn = s.ahead.crashed
 	}
 	return s
 }

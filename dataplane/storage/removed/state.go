@@ -5,7 +5,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/RoaringBitmap/roaring/v2/roaring64"
+
 	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/record"
 	"warren/metadata/base/clock"
 )
 
@@ -23,13 +26,14 @@ type storedState struct {
 	// Alive is the last time at which the node is known to have run. A crash ends the open periods there.
 	Alive    clock.Even `msgpack:"a"`
 	NodeGaps []Gap      `msgpack:"g"`
-	// Forgets are the orders that may still concern a note. Those up to the number Erased have been carried out on disk.
+	// Forgets are the orders that may still concern a note.
 	Forgets []Forget `msgpack:"f"`
-	Erased  uint64   `msgpack:"e"`
 
-	// These two fields are filled only in the file.
-	Periods   []storedPeriods `msgpack:"p"`
-	QueueGaps []queueGap      `msgpack:"q"`
+	// These fields are filled only in the file. WholeLives lists the queues whose one period is wholeLife.
+	WholeLives *roaring64.Bitmap `msgpack:"w"`
+	ToErase    []record.Key      `msgpack:"e"`
+	Periods    []storedPeriods   `msgpack:"p"`
+	QueueGaps  []queueGap        `msgpack:"q"`
 }
 
 type storedPeriods struct {
@@ -39,7 +43,7 @@ type storedPeriods struct {
 
 // readState reads STATE at a start.
 func (s *Shelf) readState() {
-	intact := readLog(&s.stateFile, func(stored *storedState, _ extent) { s.state = *stored })
+	intact, _ := readLog(&s.stateFile, func(stored *storedState, _ extent) { s.state = *stored })
 	if !intact {
 		s.o.Log.Warn("the state of the removed messages is damaged, so searches will not vouch for earlier times", "file", s.stateFile.path)
 	}
@@ -53,14 +57,22 @@ func (s *Shelf) readState() {
 		s.forgotten[order.Queue] = max(s.forgotten[order.Queue], order.Until)
 		s.lastForget = order.Number
 	}
-	s.state.Periods, s.state.QueueGaps = nil, nil
+	for _, key := range s.state.ToErase {
+		s.toErase[key] = true
+	}
+	if s.state.WholeLives != nil {
+		for _, id := range s.state.WholeLives.ToArray() {
+			s.periods[backingqueue.ID(id)] = []period{wholeLife}
+		}
+	}
+	s.state.Periods, s.state.QueueGaps, s.state.ToErase, s.state.WholeLives = nil, nil, nil, nil
 }
 
 // restorePeriods completes the periods at a start. queues are the copies that the store has found.
 func (s *Shelf) restorePeriods(queues []backingqueue.ID) {
 	for _, id := range queues {
-		if s.periods[id] == nil && s.state.Version != 0 {
-			s.periods[id] = []period{wholeLife}
+		if s.periods[id] == nil && s.state.Version != 0 { // The copy is newer than STATE. Its period goes on only if the queue resumes from it.
+			s.periods[id] = []period{{When: Interval{s.state.Alive, Forever}, Keep: wholeLife.Keep}}
 		}
 	}
 	for _, periods := range s.periods {
@@ -77,8 +89,11 @@ func (s *Shelf) saveIfChanged() error {
 	}
 	stored := s.state
 	stored.NodeGaps, stored.QueueGaps = slices.Clone(stored.NodeGaps), slices.Collect(maps.Values(s.gaps))
+	stored.ToErase, stored.WholeLives = slices.Collect(maps.Keys(s.toErase)), roaring64.New()
 	for id, periods := range s.periods {
-		if !isWholeLife(periods) {
+		if isWholeLife(periods) {
+			stored.WholeLives.Add(uint64(id))
+		} else {
 			stored.Periods = append(stored.Periods, storedPeriods{id, slices.Clone(periods)})
 		}
 	}

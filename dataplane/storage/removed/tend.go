@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/record"
 )
 
 const (
@@ -58,7 +59,9 @@ func (s *Shelf) step() (more bool) {
 
 // refresh reads the cluster's time and its orders to forget. The caller holds s.work.
 func (s *Shelf) refresh() {
-	orders := s.settings.Forgets(s.lastForget)
+	if orders := s.settings.Forgets(s.lastForget); len(orders) > 0 {
+		s.obey(orders)
+	}
 	now, known := s.settings.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,18 +71,36 @@ func (s *Shelf) refresh() {
 	if s.off {
 		s.oldest = Forever
 	}
-	if len(orders) == 0 {
-		return
-	}
+}
+
+// obey hides the messages of some orders to forget, and marks every file that may hold their bytes. The caller holds s.work.
+func (s *Shelf) obey(orders []Forget) {
+	live := s.o.LiveKeys()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	concerned := false // The node may have stored one of the queues. It has periods of all copies that it had within the keeping time.
 	for _, order := range orders {
 		s.forgotten[order.Queue], s.lastForget = max(s.forgotten[order.Queue], order.Until), order.Number
+		concerned = concerned || order.Queue.ID == 0 || s.periods[order.Queue.ID] != nil
 	}
 	s.state.Forgets, s.changed = append(s.state.Forgets, orders...), true
 	for _, f := range s.files {
-		// Only a gathering file without unwanted bytes is known to hold nothing but what its notes list.
-		f.erase = f.erase || f.suffix != gatheredSuffix || f.size-f.wanted.bytes > gatheringHeader
 		for _, sh := range f.shares {
-			f.loaded = f.loaded && sh.when.From > s.forgottenUntil(sh.queue)
+			if sh.when.From <= s.forgottenUntil(sh.queue) {
+				f.loaded, concerned = false, true
+			}
+		}
+	}
+	if !concerned {
+		return
+	}
+	for _, key := range live {
+		s.toErase[key] = true
+	}
+	for key, f := range s.files {
+		// Only a gathering file without unwanted bytes is known to hold nothing but what its notes list.
+		if f.suffix != gatheredSuffix || f.size-f.wanted.bytes > gatheringHeader {
+			f.erase, s.toErase[key] = true, true
 		}
 	}
 }
@@ -111,15 +132,25 @@ func (s *Shelf) writeDue() error {
 func (s *Shelf) expire() {
 	s.expireCoverage()
 	s.expireReplayed()
+	live := map[record.Key]bool{}
+	for _, key := range s.o.LiveKeys() {
+		live[key] = true
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	maps.DeleteFunc(s.toErase, func(key record.Key, _ bool) bool { return !live[key] && s.files[key] == nil })
+	overdue := s.oldest.Add(-s.settings.Time.Milliseconds()/4 - maxNoteMillis)
 	for _, f := range s.files {
 		if f.wanted.when.From < s.oldest {
 			f.dropShares(func(_ shareID, sh *share) bool { return sh.when.Until < s.oldest })
 		}
+		// A share that is extended now and then never expires as a whole, so its old messages are sieved out.
+		if len(f.shares) > 0 && f.wanted.when.From < overdue {
+			f.loaded, f.erase = false, true
+		}
 	}
 	// The newest order stays, because its number says which orders are known.
-	for len(s.state.Forgets) > 1 && s.state.Forgets[0].Number <= s.state.Erased && s.state.Forgets[0].Until < s.oldest {
+	for len(s.state.Forgets) > 1 && s.state.Forgets[0].Until < s.oldest {
 		if order := s.state.Forgets[0]; s.forgotten[order.Queue] == order.Until {
 			delete(s.forgotten, order.Queue)
 		}
@@ -136,7 +167,8 @@ func (s *Shelf) deleteLost() error {
 		return nil
 	}
 	for _, f := range lost {
-		s.load(f)
+		f.failedReads = mostFailedReads // the notes are about to go, so a failed read must become a gap now
+		_ = s.load(f)
 		s.mu.Lock()
 		s.giveUpShares(f, func(shareID) bool { return true })
 		s.unlist(f)
@@ -219,16 +251,12 @@ func (s *Shelf) tendFile() (worked bool, _ error) {
 		usable[0].lost = true
 	case unloaded != nil:
 		s.mu.Unlock()
-		s.load(unloaded)
-		return true, nil
+		return true, s.load(unloaded)
 	case sparse != nil && (sparse.erase || !behind):
 		s.mu.Unlock()
 		return true, s.sieve(sparse, room, bounded > min(bound, 4*s.o.FileSize))
 	case bounded > bound && s.evict(usable, bounded-bound):
 	default:
-		if s.state.Erased < s.lastForget && sparse == nil {
-			s.state.Erased, s.changed = s.lastForget, true
-		}
 		s.mu.Unlock()
 		if sparse != nil {
 			return true, s.sieve(sparse, room, true)

@@ -382,3 +382,17 @@ func TestRelocationAtTheAlarmsLimit(t *testing.T) {
 		t.Errorf("%d bytes were relocated, and a file has %d", written, s.o.JournalFileSize)
 	}
 }
+
+func TestRelocationDuringAnAlarmStopsAboveTheFloor(t *testing.T) {
+	r, _ := smallDisk(t)
+	r.s.SetDiskFreeLimit(r.free() + 1<<20)
+	r.free()
+	steps := 0
+	for ; r.s.CanRelocate(1 << 20); steps++ {
+		must.Succeed(t, vfs.WriteFile(r.fs, fmt.Sprint("data/other", steps), make([]byte, 1<<20)))
+		r.free()
+	}
+	if err := r.s.admit(1000, 0); steps < 10 || err != nil {
+		t.Errorf("after %d steps, a message gets %v", steps, err)
+	}
+}

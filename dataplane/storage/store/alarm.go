@@ -52,8 +52,11 @@ func (s *Store) CanSpare(n int64) bool { return s.staysAboveAlarm(n, spareFloors
 // or the disk has room again, so that the work raises no alarm.
 func (s *Store) CanRelocate(n int64) bool {
 	d := &s.space
-	if d.missing.Load() > 0 && d.free.Load() < d.alarm() || s.staysAboveAlarm(n, 1) {
+	if s.staysAboveAlarm(n, 1) { // unless the answer is yes, this has measured the disk
 		return true
+	}
+	if d.missing.Load() > 0 && d.free.Load() < d.alarm() {
+		return s.freeAfter(n) >= d.floor+d.floor/4 // messages are refused at the floor
 	}
 	lacking := d.alarm() + d.floor - s.freeAfter(n)
 	if n > d.floor || lacking > s.maxOverdraft() {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 
+	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
 	"warren/dataplane/storage/removed"
@@ -31,7 +32,8 @@ func (s *Store) KeepRemoved(settings removed.Settings, now clock.Even) {
 
 func (s *Store) openShelf() {
 	s.shelf = removed.Open(removed.Options{
-		FS: s.fs, Dir: s.dir("removed"), Log: s.log, FileSize: s.o.JournalFileSize, OpenLive: s.openByKey,
+		FS: s.fs, Dir: s.dir("removed"), Log: s.log, FileSize: s.o.JournalFileSize, OpenLive: s.openByKey, LiveKeys: s.liveKeys,
+		ReserveFS:    vfs.RetryingWhenFull(s.fs, s.MakeRoom),
 		FlushJournal: func() error { return s.j.Flush() },
 		Discard:      func(path string, size int64, hurry bool) error { return s.j.Discard(path, size, hurry) },
 		Room:         func() int64 { return max(0, s.roomAboveAlarm()) },
@@ -103,6 +105,16 @@ func (s *Store) openByKey(key record.Key) io.ReaderAt {
 		return liveFile{id, s.packs.ReadAt}
 	}
 	return nil
+}
+
+func (s *Store) liveKeys() (keys []record.Key) {
+	for _, f := range s.j.Files() {
+		keys = append(keys, s.j.KeyOf(f.ID))
+	}
+	for _, p := range s.packs.Files() {
+		keys = append(keys, p.Key)
+	}
+	return keys
 }
 
 // shelve offers a dead file to the shelf, and reports whether the shelf has taken it. Near the disk alarm, the space is needed more.

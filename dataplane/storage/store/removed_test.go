@@ -445,3 +445,100 @@ func TestMarksOfAReplayAreDurable(t *testing.T) {
 		}))
 	})
 }
+
+func TestQueueThatRemovesNowAndThenKeepsNothingForGood(t *testing.T) {
+	withShelf(t, 200<<20, func(r *shelfRig) {
+		for range 6 {
+			r.publish(1, 1)
+			r.remove(1, backingqueue.Rejected)
+			r.traffic(3)
+			time.Sleep(40 * time.Minute)
+		}
+		if n := r.s.Removed().Usage().Messages; n > 2 || r.shelfHas("<001/0000000003>") {
+			t.Errorf("after four keeping times, the shelf counts %d messages, or has an old body", n)
+		}
+		r.wantFound("after four keeping times", 1, 6, 6)
+	})
+}
+
+func TestForgottenBytesDoNotReachTheShelfLater(t *testing.T) {
+	withShelf(t, 200<<20, func(r *shelfRig) {
+		r.publish(50, 1, 2, 2, 2, 2)
+		r.remove(1, backingqueue.Purged)
+		r.forgets.Store(&[]removed.Forget{{Number: 1, Queue: removed.Queue{ID: 1}, Until: evenNow()}})
+		time.Sleep(10 * time.Second)
+		r.reopen()
+		r.remove(2, backingqueue.Purged)
+		r.traffic(4)
+		if r.wantFound("beside a forgotten queue", 2, 1, 200); r.shelfHas("<001/") {
+			t.Error("the forgotten messages are on the shelf")
+		}
+	})
+}
+
+func TestOrderForAQueueOfOtherNodesCopiesNothing(t *testing.T) {
+	withShelf(t, 200<<20, func(r *shelfRig) {
+		r.publish(1000, 1)
+		r.remove(1, backingqueue.Purged)
+		r.traffic(4)
+		before := r.files("data/removed")
+		r.forgets.Store(&[]removed.Forget{{Number: 1, Queue: removed.Queue{ID: 7}, Until: evenNow()}})
+		time.Sleep(10 * time.Second)
+		if after := r.files("data/removed"); !slices.Equal(after, before) {
+			t.Errorf("the shelf had %v, and has %v", before, after)
+		}
+	})
+}
+
+func TestPurgeWhoseNotesFindNoRoomIsUnknownAfterACrash(t *testing.T) {
+	withShelf(t, 200<<20, func(r *shelfRig) {
+		r.publish(10, 1)
+		time.Sleep(10 * time.Second)
+		var refusals atomic.Int32
+		r.fs.Fault(func(op memfs.Op) error {
+			if op.Kind == memfs.OpWrite && strings.Contains(op.Path, "/removed/") && refusals.Add(1) <= 2 {
+				return unix.ENOSPC
+			}
+			return nil
+		})
+		r.remove(1, backingqueue.Purged)
+		at := evenNow()
+		r.powerFailure(1)
+		if r.queue(1); len(r.found(1, backingqueue.AnyCause)) == 10 || r.knows(1, backingqueue.Purged, at) {
+			t.Error("the notes were written, or the node vouches for a purge without them")
+		}
+	})
+}
+
+func TestOneFailedReadCostsNoNotes(t *testing.T) {
+	withShelf(t, 200<<20, func(r *shelfRig) {
+		r.publish(10, 1)
+		r.remove(1, backingqueue.Purged)
+		r.restart()
+		var reads atomic.Int32
+		r.fs.Fault(func(op memfs.Op) error {
+			if strings.HasSuffix(op.Path, ".notes") && reads.Add(1) == 1 {
+				return unix.EIO
+			}
+			return nil
+		})
+		r.begin()
+		if r.wantFound("after a failed read", 1, 1, 10); reads.Load() < 2 {
+			t.Error("no read has failed")
+		}
+	})
+}
+
+func TestNewCopyDoesNotVouchForEarlierTimesAfterACrash(t *testing.T) {
+	withShelf(t, 200<<20, func(r *shelfRig) {
+		earlier := evenNow()
+		time.Sleep(2 * time.Minute)
+		mirror, _ := r.open(1)
+		mirror.NoteKeeping(backingqueue.Keeping{Keep: backingqueue.KeepUnconsumed, At: evenNow()})
+		r.flush()
+		r.powerFailure(1)
+		if r.knows(1, backingqueue.Purged, earlier) {
+			t.Error("the node vouches for a time before it had a copy")
+		}
+	})
+}

@@ -75,11 +75,11 @@ func (s *Store) measure() error { return s.measureFor(0) }
 func (s *Store) measureFor(bytes int64) error {
 	s.space.mu.Lock()
 	defer s.space.mu.Unlock()
-	err := s.measureLocked()
-	for err == nil && s.makeRoomOnShelf(bytes) {
-		err = s.measureLocked()
+	// One round must do, because some file systems report freed space only seconds later. More rounds would empty the shelf in vain.
+	if err := s.measureLocked(); err != nil || !s.makeRoomOnShelf(bytes) {
+		return err
 	}
-	return err
+	return s.measureLocked()
 }
 
 func (s *Store) measureLocked() error {

@@ -1,7 +1,6 @@
 package removed
 
 import (
-	"errors"
 	"fmt"
 	"path"
 	"sync/atomic"
@@ -117,9 +116,9 @@ func (s *Shelf) writeAhead() error {
 		short.MissingFrom = min(short.MissingFrom, n.Note.When.From)
 	}
 	batch, _ = half.encode(nil, &short)
-	half.fs = s.o.ReserveFS
-	defer func() { half.fs = s.o.FS }()
-	return errors.Join(err, half.write(batch))
+	for vfs.IsDiskFull(half.write(batch)) && s.o.MakeRoom() {
+	}
+	return err
 }
 
 // roll writes the pending notes, and then clears the half of the log that has covered them. With final, no removal follows. The caller holds

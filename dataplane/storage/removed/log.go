@@ -25,9 +25,10 @@ func (e extent) end() int64 { return e.Off + e.Size }
 
 // recordLog is a file of checksummed records that grows at its end. The file is created by the first write.
 type recordLog struct {
-	fs   vfs.FS
-	path string
-	size int64 // the end of the last whole record
+	fs    vfs.FS
+	path  string
+	size  int64 // the end of the last whole record
+	named bool  // the file's name is known to be durable
 }
 
 // encode appends a record to a batch that will be written at the log's end, and returns the record's place.
@@ -40,7 +41,7 @@ func (l *recordLog) encode(batch []byte, value any) ([]byte, extent) {
 
 // write makes a batch durable, and cuts off whatever stood behind the last whole record.
 func (l *recordLog) write(batch []byte) error {
-	f, created, err := openOrCreate(l.fs, l.path)
+	f, _, err := openOrCreate(l.fs, l.path)
 	if err != nil {
 		return err
 	}
@@ -48,11 +49,11 @@ func (l *recordLog) write(batch []byte) error {
 	if _, err = f.WriteAt(batch, l.size); err == nil {
 		err = errors.Join(f.Truncate(end), f.Sync())
 	}
-	if err = errors.Join(err, f.Close()); err == nil && created {
+	if err = errors.Join(err, f.Close()); err == nil && !l.named {
 		err = l.fs.SyncDir(path.Dir(l.path))
 	}
 	if err == nil {
-		l.size = end
+		l.size, l.named = end, true
 	}
 	return err
 }

@@ -19,10 +19,9 @@ import (
 
 // Options connects a Shelf to its store.
 type Options struct {
-	// ReserveFS is FS, but may use the space that the store reserves for a full disk.
-	FS, ReserveFS vfs.FS
-	Dir           string // created by Start
-	Log           *slog.Logger
+	FS  vfs.FS
+	Dir string // created by Start
+	Log *slog.Logger
 	// FileSize is the size, in bytes, at which a new gathering file begins.
 	FileSize int64
 	// FlushJournal waits until all removals so far are durable.
@@ -33,6 +32,8 @@ type Options struct {
 	LiveKeys func() []record.Key
 	// Discard deletes a file, in steps unless hurry is set.
 	Discard func(path string, size int64, hurry bool) error
+	// MakeRoom frees some of the space that the store reserves for a full disk, and reports whether any was left.
+	MakeRoom func() bool
 	// Room returns how many bytes are free above the disk alarm, and Memory how many bytes of memory the Shelf may take.
 	Room, Memory func() int64
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 
-	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
 	"warren/dataplane/storage/removed"
@@ -33,7 +32,7 @@ func (s *Store) KeepRemoved(settings removed.Settings, now clock.Even) {
 func (s *Store) openShelf() {
 	s.shelf = removed.Open(removed.Options{
 		FS: s.fs, Dir: s.dir("removed"), Log: s.log, FileSize: s.o.JournalFileSize, OpenLive: s.openByKey, LiveKeys: s.liveKeys,
-		ReserveFS:    vfs.RetryingWhenFull(s.fs, s.MakeRoom),
+		MakeRoom:     s.MakeRoom,
 		FlushJournal: func() error { return s.j.Flush() },
 		Discard:      func(path string, size int64, hurry bool) error { return s.j.Discard(path, size, hurry) },
 		Room:         func() int64 { return max(0, s.roomAboveAlarm()) },

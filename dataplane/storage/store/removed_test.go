@@ -493,7 +493,7 @@ func TestOrderForAQueueOfOtherNodesCopiesNothing(t *testing.T) {
 func TestPurgeWhoseNotesFindNoRoomIsUnknownAfterACrash(t *testing.T) {
 	withShelf(t, 200<<20, func(r *shelfRig) {
 		r.publish(10, 1)
-		time.Sleep(10 * time.Second)
+		time.Sleep(10500 * time.Millisecond) // between two rounds of the tending
 		var refusals atomic.Int32
 		r.fs.Fault(func(op memfs.Op) error {
 			if op.Kind == memfs.OpWrite && strings.Contains(op.Path, "/removed/") && refusals.Add(1) <= 2 {

@@ -78,7 +78,7 @@ func TestEndOfALateCopyIsSetAsideBeforeTheCopyIsDeleted(t *testing.T) {
 		if why := g.reported(SetAside).Detail; why != c.why || !slices.Equal(g.aside, aside) {
 			t.Errorf("%s: %v are set aside, because %q", name, g.aside, why)
 		}
-		if owed := g.label.GiveBack; (owed != nil && owed.Since == c.late.Epoch && g.label.Messages == 2) != (c.why == WhyLate) {
+		if owed := g.label.GiveBack; (owed != nil && owed.Since == 2 && g.label.Messages == 2) != (c.why == WhyLate) {
 			t.Errorf("%s: owed to the queue: %+v", name, owed)
 		}
 	}

@@ -33,7 +33,7 @@ type Quarantine struct {
 
 // GiveBackInfo is what a node needs to give quarantined messages back to their queue.
 type GiveBackInfo struct {
-	// Since is the epoch with which the queue continued without the messages.
+	// Since is the first epoch in which the queue continued without the messages.
 	Since uint64
 	// Epochs says which epoch gave out which of the copy's positions.
 	Epochs []state.Span
@@ -48,6 +48,8 @@ func (r *Replica) giveBackLabel(why string) Quarantine {
 	if since <= r.meta.lastEpoch() {
 		since = r.assignment.Epoch
 	}
+	// The queue counts the sets of one epoch as copies of each other. Copies that have left in different epochs hold different messages.
+	since = min(since, r.meta.lastEpoch()+1)
 	return Quarantine{Why: why, GiveBack: &GiveBackInfo{Since: since, Epochs: r.spans(1, r.next)}}
 }
 

@@ -25,14 +25,14 @@ const runsPerIdleTick = 4096
 // retrieval is the fetching of lost messages from one mirror. It lasts until the mirror has answered for all wanted positions, or has left
 // the view.
 type retrieval struct {
-	from      uint64 // the mirror has answered for the wanted positions below
-	after     uint64 // the ring message that the mirror must have persisted before it is asked
-	asked     bool   // a Want is under way
-	rewound   bool   // from was lowered after that Want was sent
-	paused    bool   // paused until the next tick, because the mirror cannot answer or this disk has no room
-	lacksRoom bool   // this disk has refused the last batch
-	queued    bool   // the Gate holds the next Want back
-	idleTicks int    // ticks since the last message was stored
+	from      uint64  // the mirror has answered for the wanted positions below
+	after     uint64  // the ring message that the mirror must have persisted before it is asked
+	asked     bool    // a Want is under way
+	rewound   bool    // from was lowered after that Want was sent
+	paused    bool    // paused until the next tick, because the mirror cannot answer or this disk has no room
+	lacksRoom bool    // this disk has refused the last batch
+	verdict   Verdict // the Gate's answer for the next Want
+	idleTicks int     // ticks since the last message was stored
 
 	intake      intake
 	batch       []backingqueue.Range // positions stored from the Found that is being read
@@ -105,8 +105,8 @@ func (r *Replica) sendWant(m gm.Member, v *retrieval) {
 		v.paused = true
 		return
 	}
-	v.queued = r.gate.Admit(r.transferFrom(m, v), r.limits.BatchBytes) != Proceed
-	if v.queued {
+	v.verdict = r.gate.Admit(r.transferFrom(m, v), r.limits.BatchBytes)
+	if v.verdict != Proceed {
 		return
 	}
 	wanted := r.meta.lost.wanted.firstRuns(v.from, r.limits.RangesPerMessage+1)

@@ -62,8 +62,8 @@ func (r *Replica) syncWaitCause(m gm.Member) (cause string, active bool) {
 		return "the master's disk has no room for the lost messages that the mirror holds; consumers make room", true
 	case v != nil && v.paused:
 		return "lost messages cannot be fetched from the mirror, because the link is down or the mirror is joining anew", true
-	case v != nil && v.queued:
-		return "", false
+	case v != nil && v.verdict != Proceed:
+		return "", v.verdict != AwaitTurn
 	case v != nil:
 		return "the mirror does not send the lost messages that it was asked for", true
 	case !joins:

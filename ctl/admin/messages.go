@@ -38,6 +38,8 @@ type RecentRemoval struct {
 	Queue string             `msgpack:"queue"`
 	Cause backingqueue.Cause `msgpack:"cause"`
 	Age   time.Duration      `msgpack:"age"`
+	// Messages is how many the command has counted.
+	Messages uint64 `msgpack:"messages"`
 }
 
 // StartTask begins the task that a request asks for.
@@ -62,6 +64,8 @@ type TaskQuery struct {
 	ID    string        `msgpack:"id"`
 	Wait  time.Duration `msgpack:"wait"`
 	Local bool          `msgpack:"local"` // only those of the node that is asked
+	// OnlyPresentQueue leaves out the replays for earlier queues of the name, which another tenant may have owned.
+	OnlyPresentQueue bool `msgpack:"only_present_queue,omitempty"`
 }
 
 // SearchResultPart is a row of SearchMessages. The first row has the step's result in Found. Later rows have, in More, the rest of the last found

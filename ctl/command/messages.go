@@ -31,6 +31,7 @@ type messagesCall struct {
 	caveats        selection.Caveats   // what the search through those may have missed
 	cluster        *redialingNode
 	declaresTarget bool // a move declares its target if that is missing
+	recoverable    int  // messages that the queue lacks, and that may still return
 	moreAsText     int  // further messages that --text would match, but --body does not; see selection.StepResult
 }
 
@@ -170,7 +171,12 @@ func (c *messagesCall) hasCondition() bool {
 	return slices.ContainsFunc(conditionFlags, func(f [2]string) bool { return c.cc.IsSet(dashed(f[0])) })
 }
 
+// sayExtraTextMatches says which further messages might match.
 func (c *messagesCall) sayExtraTextMatches() {
+	if c.recoverable > 0 {
+		print(c.env.Stderr, fmt.Sprintf("%d more were not examined: the queue lacks them, and another copy may still bring them back.\n",
+			c.recoverable))
+	}
 	if c.moreAsText > 0 {
 		print(c.env.Stderr, fmt.Sprintf("%d more would match with --text in place of --body: JSON has escaped the text there, or AMQP 1.0 has encoded it.\n", c.moreAsText))
 	}

@@ -173,9 +173,13 @@ func (c *call) forgetPurged(ctx context.Context, node admin.Node, queue string) 
 }
 
 // undoHint returns the lines that say how to undo a purge or a deletion of messages that has just ended, or "" if nothing of it is kept.
-func (c *call) undoHint(ctx context.Context, node admin.Node, queue string, cause backingqueue.Cause, began time.Time) string {
-	// The removal has succeeded, so a failure here only costs the hint.
-	kept, _ := admin.DescribeKept.Ask(ctx, node, admin.RecentRemoval{VHost: c.vhost, Queue: queue, Cause: cause, Age: time.Since(began)})
+func (c *call) undoHint(ctx context.Context, node admin.Node, r admin.RecentRemoval) string {
+	queue, cause := r.Queue, r.Cause
+	kept, _ := admin.DescribeKept.Ask(ctx, node, r) // the removal has succeeded, so a failure here only costs the hint
+	if kept.MissingOn != "" {
+		c.warn(format.Escape(fmt.Sprintf("the purge includes the missing messages that were to return from %s. They can be replayed once "+
+			"that node is back", kept.MissingOn)))
+	}
 	if kept.Since == 0 {
 		return ""
 	}
@@ -183,6 +187,9 @@ func (c *call) undoHint(ctx context.Context, node admin.Node, queue string, caus
 	undo := "To undo: " + c.messagesLine("replay", c.vhost, queue, options) + "\n"
 	if kept.Partly {
 		return undo + "Only a part of them is kept, because the disks are near their alarm."
+	}
+	if kept.AtMost > 0 && uint64(kept.AtMost) < r.Messages {
+		undo += fmt.Sprintf("Only %d of them are kept, because transient messages are not.\n", kept.AtMost)
 	}
 	return undo + "No disk space is freed while they are kept. --for-good frees it, and so does: " +
 		c.messagesLine("forget", c.vhost, queue, "--yes")

@@ -50,7 +50,7 @@ func (c *messagesCall) search(ctx context.Context, s selection.Search, each func
 		progress.end()
 		err := each(found)
 		examined += found.Examined
-		c.moreAsText += found.MoreAsText
+		c.moreAsText, c.recoverable = c.moreAsText+found.MoreAsText, max(c.recoverable, found.Recoverable)
 		if found.Removed != nil {
 			c.caveats.Merge(&found.Removed.Caveats)
 		}

@@ -88,7 +88,10 @@ func (c *messagesCall) runTask(ctx context.Context, dest *selection.Destination)
 	c.moreAsText, c.caveats = t.MoreAsText, t.Caveats
 	err = c.sayOutcome(ctx, &t)
 	if dest == nil && !o.DryRun && !o.ForGood && t.Done > 0 {
-		if hint := c.undoHint(lasting, c.cluster, c.queue, backingqueue.Deleted, began); hint != "" {
+		removal := admin.RecentRemoval{
+			VHost: c.vhost, Queue: c.queue, Cause: backingqueue.Deleted, Age: time.Since(began), Messages: uint64(t.Done),
+		}
+		if hint := c.undoHint(lasting, c.cluster, removal); hint != "" {
 			c.remark(hint)
 		}
 	}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"warren/ctl/admin"
 	"warren/ctl/admin/format"
@@ -146,7 +148,11 @@ func clearPolicyCommand(w policyKind) command {
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			trial := admin.PolicyTrial{Policy: info.Policy{VHost: c.vhost, Name: c.args[0]}, Operator: w.prefix != ""}
 			warnings := askForWarnings(ctx, node, admin.ClearingWarnings, trial)
-			err := c.removeJobs(ctx, node, admin.RemovedJobs{VHost: c.vhost, Links: w.prefix == ""}, func() error {
+			policies, _ := w.all.All(ctx, node, admin.ObjectName{VHost: c.vhost}) // the removal reports the same failure
+			federates := slices.ContainsFunc(policies, func(p info.Policy) bool {
+				return p.Name == c.args[0] && strings.Contains(string(p.Definition), `"federation-upstream`)
+			})
+			err := c.removeJobs(ctx, node, admin.RemovedJobs{VHost: c.vhost, Links: federates}, func() error {
 				return w.remove.Do(ctx, node, admin.ObjectName{VHost: c.vhost, Name: c.args[0]})
 			})
 			switch admin.CodeOf(err) {

@@ -330,8 +330,9 @@ func purgeQueueCommand() command {
 // to standard error.
 func (c *call) finishPurge(ctx context.Context, node Client, purged uint64, began time.Time) error {
 	text, queue := fmt.Sprintf("Messages purged: %d", purged), c.args[0]
-	if purged > 0 && !c.set["for-good"] && c.showsRemarks() {
-		if hint := c.undoHint(ctx, node, queue, backingqueue.Purged, began); hint != "" {
+	if !c.set["for-good"] && c.showsRemarks() {
+		removal := admin.RecentRemoval{VHost: c.vhost, Queue: queue, Cause: backingqueue.Purged, Age: time.Since(began), Messages: purged}
+		if hint := c.undoHint(ctx, node, removal); hint != "" {
 			text = fmt.Sprintf("%d purged. %s", purged, hint)
 		}
 	}

@@ -223,6 +223,7 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 		if !n.Running() { // a node cannot be asked after stop_app
 			return errorf(exitUnavailable, "cannot retire %s: it is %s; start it with 'rabbitmqctl start_app' first", n.Name, n.Status)
 		}
+		r.warnOfRemovedMessages(ctx, n.Name, node)
 		return r.checkQuarantine(ctx, there, node)
 	})
 }

@@ -70,6 +70,14 @@ func (r retirement) checkKept(ctx context.Context) (lost []info.DeletedObject, e
 		len(requested), format.Escape(d.Name), format.Escape(d.VHost), doctor.Command("rabbitmqctl", r.node, undelete...))
 }
 
+// warnOfRemovedMessages says that a leaving node keeps removed messages, which do not move with their queues.
+func (r retirement) warnOfRemovedMessages(ctx context.Context, name string, node Client) {
+	if status, err := admin.Status.Ask(ctx, node, admin.None{}); err == nil && status.Kept != nil && status.Kept.RemovedMessages > 0 {
+		r.warn(fmt.Sprintf("%s keeps %d removed messages; those that no other node keeps cannot be replayed afterwards",
+			name, status.Kept.RemovedMessages))
+	}
+}
+
 // warnOfKeptOnlyOn names the deleted queues whose messages cannot be undeleted without some nodes.
 func (c *call) warnOfKeptOnlyOn(lost []info.DeletedObject, nodes ...string) {
 	for _, d := range lost[:min(len(lost), maxShownSubjects)] {

@@ -41,7 +41,7 @@ func (a messageAdmin) handlers() []admin.Handler {
 		admin.HandleChangingQuery(admin.StartReplay, a.start),
 		admin.HandleChangingQuery(admin.ForgetRemoved, a.forget),
 		admin.HandleQuery(admin.DescribeKept, func(ctx context.Context, r admin.RecentRemoval) (selection.Kept, error) {
-			kept, err := a.n.Triage.Kept(ctx, r.VHost, r.Queue, r.Cause, r.Age)
+			kept, err := a.n.Triage.Kept(ctx, r.VHost, r.Queue, r.Cause, r.Age, r.Messages)
 			return kept, triageRefusal(err)
 		}),
 		// the HTTP route writes the audit log
@@ -193,16 +193,17 @@ func (a messageAdmin) tasks(
 	ctx context.Context, request admin.List[admin.TaskQuery, selection.Task], q admin.TaskQuery,
 ) (all []selection.Task, silence error) {
 	cancels := request == admin.CancelMessageTasks
-	all = a.n.Triage.Tasks(ctx, messageadmin.Query{VHost: q.VHost, Queue: q.Queue, ID: q.ID, Cancel: cancels, Wait: q.Wait})
+	if user := rights.FromContext(ctx); user != nil && !user.Has(rights.Administrator) {
+		q.OnlyPresentQueue = true // the other nodes do not learn who asks
+	}
+	all = a.n.Triage.Tasks(ctx, messageadmin.Query{
+		VHost: q.VHost, Queue: q.Queue, ID: q.ID, Cancel: cancels, Wait: q.Wait, OnlyPresentQueue: q.OnlyPresentQueue,
+	})
 	// The other nodes are not asked if only this node's tasks are wanted, or if the task with the given ID is here.
 	if q.Local || q.ID != "" && len(all) > 0 {
 		return all, nil
 	}
-	// The replay of a deleted queue's messages has no queue. The other nodes would show it to any user.
 	_, missing := a.queue(q.VHost, q.Queue)
-	if user := rights.FromContext(ctx); missing != nil && q.ID == "" && user != nil && !user.Has(rights.Administrator) {
-		return nil, missing
-	}
 	ctx, cancel := context.WithTimeout(ctx, q.Wait+taskListTimeout)
 	defer cancel()
 	var mu sync.Mutex

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
@@ -313,4 +314,32 @@ func TestRemovalOfSeveralBroadcastsIsStableWithTheLast(t *testing.T) {
 	g.wants("the mirror has only the removal of the missing position")
 	g.progress(g.number, g.number)
 	g.wants("the mirror has all", "stable 1")
+}
+
+// keepingStore records the removals that are kept.
+type keepingStore struct {
+	backingqueue.Queue
+	kept *[]backingqueue.Range
+}
+
+func (s keepingStore) RemoveAndKeep(rs []backingqueue.Range, r backingqueue.Removal) (backingqueue.LSN, error) {
+	if r.Cause == backingqueue.Purged && r.At == 77 {
+		*s.kept = append(*s.kept, rs...)
+	}
+	return s.Queue.Remove(rs)
+}
+
+func TestCopyKeepsTheMessagesThatWerePurgedWhileTheyWereMissing(t *testing.T) {
+	master := alone(t, 5).a
+	master.meetDamage(2)
+	master.meetDamage(3)
+	master.must(master.rep.removeMissing(1, span(1, 6), queue.ReasonPurged, kept{backingqueue.Purged, 77}))
+	purge := master.rep.DescribePurge()
+
+	holder, keptRanges := alone(t, 5).a, []backingqueue.Range{}
+	holder.rep.q, holder.rep.assignment.Purge = keepingStore{holder.rep.q, &keptRanges}, &purge
+	holder.must(holder.rep.dropRemoved(span(1, 5)))
+	if !slices.Equal(keptRanges, span(2, 4)) || holder.rep.q.Stats().Messages != 1 {
+		t.Errorf("the copy keeps %v, and holds %d messages", keptRanges, holder.rep.q.Stats().Messages)
+	}
 }

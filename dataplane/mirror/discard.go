@@ -131,7 +131,7 @@ func (r *Replica) keepSharedHistory(p *op, lines []originLine) (kept int, err er
 		unshared = subtract(unshared, intersect(needed, span(0, hi)))
 	}
 	if len(removed) > 0 {
-		if _, _, err := r.drop(removed); err != nil {
+		if err := r.dropRemoved(removed); err != nil {
 			return 0, err
 		}
 	}

@@ -37,7 +37,7 @@ func (r *Replica) reportKeeping() {
 	if a.Status != Running || r.cfg.Calendar == nil {
 		return
 	}
-	k := backingqueue.Keeping{At: r.cfg.Calendar.Now(), FromStart: r.next <= wholeHistory}
+	k := backingqueue.Keeping{At: r.cfg.Calendar.Now(), FromStart: r.next <= wholeHistory && a.LastLossEpoch == 0}
 	leads := a.Master == r.self
 	if leads || r.IsComplete() {
 		k.Keep, k.Resumed = a.Keep, leads && a.LastLossEpoch != a.Epoch

@@ -7,6 +7,7 @@ import (
 	"warren/dataplane/gm"
 	"warren/dataplane/queue"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/state"
 )
 
 // This file implements queue.Backing, through which the queue process changes the master's copy. Each change is applied to the local store
@@ -39,6 +40,8 @@ type term struct {
 	complete gm.Member
 	// syncSteps counts the answers of mirrors that have advanced a synchronisation or a retrieval.
 	syncSteps uint64
+	// purgedMissing has only the fields Missing and MissingAt. It is nil until a purge of this term has removed missing positions.
+	purgedMissing *state.Purge
 	// staleMirrors are the mirrors that the metadata count as synchronised, although they lack lost messages that this master has got back.
 	staleMirrors map[gm.Member]bool
 }
@@ -471,10 +474,11 @@ func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason, cause back
 	if err := r.broadcastUrgentCounts(); err != nil {
 		return 0, err
 	}
-	if err := r.removeMissing(op, rs, reason); err != nil {
+	k := r.decideKeeping(cause)
+	if err := r.removeMissing(op, rs, reason, k); err != nil {
 		return 0, err
 	}
-	for k := r.decideKeeping(cause); len(rs) > 0; {
+	for len(rs) > 0 {
 		part := r.limits.rangesInMessage(rs)
 		rs = rs[len(part):]
 		n, persistent, err := r.dropAndKeep(part, k)

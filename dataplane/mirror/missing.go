@@ -20,7 +20,7 @@ func (b backing) MissingCount() int {
 
 // removeMissing gives up the missing positions in the ranges as part of the removal op, if a consumer has acknowledged their messages or
 // the queue is purged. Those messages were not lost then, and no copy is asked for them any more.
-func (r *Replica) removeMissing(op queue.Op, rs []backingqueue.Range, reason queue.Reason) error {
+func (r *Replica) removeMissing(op queue.Op, rs []backingqueue.Range, reason queue.Reason, k kept) error {
 	if reason != queue.ReasonAcked && reason != queue.ReasonPurged {
 		return nil // the retention of a stream, for example, passes over lost messages, which stay lost
 	}
@@ -35,13 +35,16 @@ func (r *Replica) removeMissing(op queue.Op, rs []backingqueue.Range, reason que
 	if !r.meta.lost.regain(missing) {
 		return nil
 	}
+	if k.cause == backingqueue.Purged {
+		r.notePurgedMissing(missing, k.at)
+	}
 	if err := r.saveMeta(); err != nil {
 		return err
 	}
 	for len(missing) > 0 {
 		part := r.limits.rangesInMessage(missing)
 		missing = missing[len(part):]
-		if err := r.removed(op, part, reason, kept{}, positionsIn(part), r.cfg.Durable); err != nil {
+		if err := r.removed(op, part, reason, k, positionsIn(part), r.cfg.Durable); err != nil {
 			return err
 		}
 	}

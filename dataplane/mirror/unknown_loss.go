@@ -62,7 +62,7 @@ func (r *Replica) resolveUnknownLoss() error {
 		return nil
 	}
 	if lost.missing() == 0 && lost.wanted.count > 0 { // no message has stood at the positions that are left
-		if err := r.removeMissing(r.term.ops, span(1, r.next), queue.ReasonPurged); err != nil {
+		if err := r.removeMissing(r.term.ops, span(1, r.next), queue.ReasonPurged, kept{}); err != nil {
 			return err
 		}
 		r.term.events.MissingChanged()

@@ -3,6 +3,8 @@ package state
 import (
 	"math"
 	"slices"
+
+	"warren/metadata/base/clock"
 )
 
 // Suppose that a master fails, and the queue continues from a mirror that lacks some confirmed messages. The old master's copy has then
@@ -51,6 +53,10 @@ type Purge struct {
 	Next  uint64 `msgpack:"n"`
 	// Spared is in ascending order. It covers the messages that were left, such as those that consumers held.
 	Spared []Span `msgpack:"s,omitempty"`
+	// Missing (FeatureRelease9) covers the messages that this purge or an earlier one has removed while the queue lacked them, and MissingAt
+	// is the time of the last such purge. A copy that returns with those messages keeps them as removed ones.
+	Missing   []Span     `msgpack:"m,omitempty"`
+	MissingAt clock.Even `msgpack:"t,omitempty"`
 }
 
 // Removed returns the messages of an epoch that the purge has removed. p may be nil.

@@ -31,8 +31,9 @@ func (e *examination) checkFailingWork() {
 	}
 	e.addAbout(expiring, "queue lets its messages expire unread", "queues let their messages expire unread", admin.Finding{
 		Kind: "messages_expiring", Severity: admin.SeverityNote,
-		Cause:  "Nobody has consumed from the queue since its master began, and what expires there is destroyed.",
-		Remedy: "If the messages are needed, start a consumer, or give the queue a dead letter exchange.",
+		Cause: "Nobody has consumed from the queue since its master began, and what expires there is destroyed.",
+		Remedy: "If the messages are needed, start a consumer, or give the queue a dead letter exchange. " +
+			"'warren messages replay QUEUE --removed expired' brings back the persistent ones that are still kept.",
 	}, e.whyCommand)
 	e.addAbout(rejecting, "queue gets no work done", "queues get no work done", admin.Finding{
 		Kind: "consumers_failing", Severity: admin.SeverityWarning,
@@ -48,7 +49,8 @@ func (e *examination) checkFailingWork() {
 		Kind: "dead_letters_dropped", Severity: admin.SeverityWarning,
 		Cause: "The queue has a dead letter exchange, but no queue takes the messages from there, so they are destroyed.",
 		Remedy: "Declare and bind the queue that is to take them, or make room in it. " +
-			"If they are not wanted, take the dead letter exchange away.",
+			"If they are not wanted, take the dead letter exchange away. " +
+			"'warren messages list QUEUE --removed any' finds those that are still kept.",
 	}, e.whyCommand)
 }
 

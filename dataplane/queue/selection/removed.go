@@ -198,4 +198,8 @@ type Kept struct {
 	Since clock.Real `msgpack:"since"`
 	// Partly is set if no node has the disk space for all of the messages.
 	Partly bool `msgpack:"partly"`
+	// AtMost is an upper bound of the kept messages, or 0 if it is unknown.
+	AtMost int `msgpack:"at_most"`
+	// MissingOn names the absent nodes that have messages which the queue lacked, and which the purge has removed too.
+	MissingOn string `msgpack:"missing_on"`
 }

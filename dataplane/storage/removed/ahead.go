@@ -2,6 +2,7 @@ package removed
 
 import (
 	"fmt"
+	"math"
 	"path"
 	"sync/atomic"
 
@@ -196,6 +197,7 @@ func (s *Shelf) readAhead() {
 	}
 	if gap.When.From != Forever {
 		s.addNodeGap(gap)
+		s.state.NodeGaps[len(s.state.NodeGaps)-1].LastQueue = math.MaxUint64 // until the queues are known
 	}
 }
 

@@ -70,6 +70,12 @@ type Gap struct {
 	Why    Reason              `msgpack:"w"`
 }
 
+// nodeGap is a gap in all queues that the node had by then, that is, up to the ID LastQueue.
+type nodeGap struct {
+	Gap       `msgpack:"g"`
+	LastQueue backingqueue.ID `msgpack:"q"`
+}
+
 // queueGap is the gap that the given-up shares of one queue have left, with the total size of their messages.
 type queueGap struct {
 	Queue Queue `msgpack:"q"`
@@ -131,7 +137,7 @@ func (s *Shelf) NoteKeeping(queue backingqueue.ID, k backingqueue.Keeping) {
 		k.Keep = backingqueue.KeepNone
 	}
 	periods, changed := periodsAfter(s.periods[queue], k)
-	s.periods[queue], s.changed = periods, s.changed || changed
+	s.periods[queue], s.changed, s.state.LastQueue = periods, s.changed || changed, max(s.state.LastQueue, queue)
 }
 
 // NoteClosed ends the period of a copy that is closed or deleted.
@@ -146,9 +152,9 @@ func (s *Shelf) NoteClosed(queue backingqueue.ID) {
 
 // addNodeGap records a gap in all queues. The caller holds s.mu.
 func (s *Shelf) addNodeGap(g Gap) {
-	gaps := append(s.state.NodeGaps, g)
+	gaps := append(s.state.NodeGaps, nodeGap{g, s.state.LastQueue})
 	if len(gaps) > maxNodeGaps {
-		gaps[1] = Gap{gaps[0].When.hull(gaps[1].When), gaps[0].Causes | gaps[1].Causes, gaps[1].Why}
+		gaps[1].Gap = Gap{gaps[0].When.hull(gaps[1].When), gaps[0].Causes | gaps[1].Causes, gaps[1].Why}
 		gaps = gaps[1:]
 	}
 	s.state.NodeGaps, s.changed = gaps, true
@@ -186,7 +192,7 @@ func (s *Shelf) expireCoverage() {
 		}
 	}
 	maps.DeleteFunc(s.gaps, func(_ shareID, g queueGap) bool { return g.Gap.When.Until < s.oldest })
-	s.state.NodeGaps = slices.DeleteFunc(s.state.NodeGaps, func(g Gap) bool { return g.When.Until < s.oldest })
+	s.state.NodeGaps = slices.DeleteFunc(s.state.NodeGaps, func(g nodeGap) bool { return g.When.Until < s.oldest })
 	s.mu.Unlock()
 	ended = slices.DeleteFunc(ended, s.settings.Exists)
 	s.mu.Lock()
@@ -226,7 +232,12 @@ func (v *View) Coverage(queue backingqueue.ID, causes backingqueue.Causes) Cover
 			c.Followed = append(c.Followed, p.When)
 		}
 	}
-	all := append(slices.Clone(s.state.NodeGaps), s.gaps[shareID{queue, true}].Gap, s.gaps[shareID{queue, false}].Gap)
+	all := []Gap{s.gaps[shareID{queue, true}].Gap, s.gaps[shareID{queue, false}].Gap}
+	for _, g := range s.state.NodeGaps {
+		if queue <= g.LastQueue {
+			all = append(all, g.Gap)
+		}
+	}
 	c.Gaps = slices.DeleteFunc(all, func(g Gap) bool { return g.Causes&causes == 0 || g.When.Until < s.oldest })
 	slices.SortFunc(c.Gaps, func(a, b Gap) int { return cmp.Compare(a.When.From, b.When.From) })
 	return c

@@ -33,6 +33,8 @@ type file struct {
 	shares  map[shareID]*share
 	pending []*note // the notes that are not written yet
 	wanted  wanted  // the sum of the shares
+	// replayed estimates how many of the messages have been replayed since the start.
+	replayed int
 
 	loaded bool // the shares include the notes on disk
 	lost   bool // the messages are gone, and the shares have yet to become gaps
@@ -49,13 +51,18 @@ type wanted struct {
 	messages          int
 	bytes, byOperator int64
 	when              Interval
+	first             Position
 }
 
 func (w *wanted) add(more wanted) {
 	if w.messages == 0 {
 		w.when = more.when
 	}
-	*w = wanted{w.messages + more.messages, w.bytes + more.bytes, w.byOperator + more.byOperator, w.when.hull(more.when)}
+	if w.messages == 0 || more.first.Compare(w.first) < 0 {
+		w.first = more.first
+	}
+	w.messages, w.bytes, w.byOperator = w.messages+more.messages, w.bytes+more.bytes, w.byOperator+more.byOperator
+	w.when = w.when.hull(more.when)
 }
 
 // shareID identifies a share within its file. Operators' removals have a share of their own, because the bound in bytes spares them.
@@ -68,11 +75,11 @@ func (n *note) share() shareID { return shareID{n.Queue.ID, n.byOperator()} }
 
 type share struct {
 	wanted
-	queue       Queue
-	causes      backingqueue.Causes
-	first, last Position
-	open        *note  // the pending note that later removals may extend
-	lastNote    extent // guarded by Shelf.work
+	queue    Queue
+	causes   backingqueue.Causes
+	last     Position
+	open     *note  // the pending note that later removals may extend
+	lastNote extent // guarded by Shelf.work
 }
 
 // count adds a note to its share, and returns the share.
@@ -80,16 +87,13 @@ func (f *file) count(n *note) *share {
 	first, last := Position{n.Epoch, n.First}, Position{n.Epoch, n.Last}
 	sh := f.shares[n.share()]
 	if sh == nil {
-		sh = &share{queue: n.Queue, first: first}
+		sh = &share{queue: n.Queue}
 		f.shares[n.share()] = sh
-	}
-	if first.Compare(sh.first) < 0 {
-		sh.first = first
 	}
 	if last.Compare(sh.last) > 0 {
 		sh.last = last
 	}
-	more := wanted{messages: n.Where.Len(), bytes: n.Bytes, when: n.When}
+	more := wanted{messages: n.Where.Len(), bytes: n.Bytes, when: n.When, first: first}
 	if n.byOperator() {
 		more.byOperator = n.Bytes
 	}
@@ -112,10 +116,19 @@ func (f *file) isShelved() bool { return f.suffix != "" }
 
 func compareKeys(a, b *file) int { return bytes.Compare(a.key[:], b.key[:]) }
 
-// compareForGivingUp orders files by how readily they are given up: those without an operator's removals first, and then the oldest.
+// rank says how much a file is worth keeping: least if its messages have been replayed, and most if an operator has removed some.
+func (f *file) rank() int64 {
+	if f.loaded && f.replayed >= f.wanted.messages {
+		return -1
+	}
+	return min(f.wanted.byOperator, 1)
+}
+
+// compareForGivingUp orders files by their rank, and then the oldest first. A replay that needs more space than is free thus takes it from
+// the files that it has passed.
 func compareForGivingUp(a, b *file) int {
-	return cmp.Or(cmp.Compare(min(a.wanted.byOperator, 1), min(b.wanted.byOperator, 1)),
-		cmp.Compare(a.wanted.when.Until, b.wanted.when.Until), compareKeys(a, b))
+	return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.wanted.when.Until, b.wanted.when.Until),
+		a.wanted.first.Compare(b.wanted.first), compareKeys(a, b))
 }
 
 func (s *Shelf) pathOf(key record.Key, suffix string) string {

@@ -34,7 +34,7 @@ func (r *replayed) load() (err error) {
 	return err
 }
 
-// MarkReplayed durably records that messages of a queue have been replayed.
+// MarkReplayed durably records that messages of a queue have been replayed. The positions must be ascending.
 func (v *View) MarkReplayed(queue backingqueue.ID, positions []Position) error {
 	s := v.shelf
 	var marks []mark
@@ -47,6 +47,7 @@ func (v *View) MarkReplayed(queue backingqueue.ID, positions []Position) error {
 	for _, m := range marks {
 		m.Seqs.RunOptimize()
 	}
+	s.countReplayed(queue, positions)
 	r := &s.replayed
 	r.marks = append(r.marks, marks...)
 	batch, _ := r.log.encode(nil, marks)
@@ -54,6 +55,21 @@ func (v *View) MarkReplayed(queue backingqueue.ID, positions []Position) error {
 		return fmt.Errorf("record replayed messages: %w", err)
 	}
 	return nil
+}
+
+// countReplayed adds replayed messages to the files whose shares span their positions.
+func (s *Shelf) countReplayed(queue backingqueue.ID, positions []Position) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, f := range s.files {
+		for _, byOperator := range []bool{false, true} {
+			if sh := f.shares[shareID{queue, byOperator}]; sh != nil {
+				from, _ := slices.BinarySearchFunc(positions, sh.first, Position.Compare)
+				to, _ := slices.BinarySearchFunc(positions, Position{sh.last.Epoch, sh.last.Seq + 1}, Position.Compare)
+				f.replayed += min(to-from, sh.messages)
+			}
+		}
+	}
 }
 
 // Replayed returns by epoch the positions from first to last that are marked in a queue.

@@ -130,11 +130,6 @@ func (s *Shelf) Start(settings Settings, now clock.Even) (first bool) {
 			s.periods[id] = []period{last}
 		}
 	}
-	for i, g := range s.state.NodeGaps { // the gap of a crash ends with the start
-		if g.When.Until == Forever {
-			s.state.NodeGaps[i].When.Until = max(now, g.When.From.Add(rollMillis+2*leadMillis))
-		}
-	}
 	s.state.Version, s.changed = formatVersion, true
 	s.keeps.Store(!s.off)
 	s.started.Store(true)

@@ -25,7 +25,9 @@ type storedState struct {
 	Version int `msgpack:"v"`
 	// Alive is the last time at which the node is known to have run. A crash ends the open periods there.
 	Alive    clock.Even `msgpack:"a"`
-	NodeGaps []Gap      `msgpack:"g"`
+	NodeGaps []nodeGap  `msgpack:"g"`
+	// LastQueue is the highest ID of a queue that the node has had.
+	LastQueue backingqueue.ID `msgpack:"l"`
 	// Forgets are the orders that may still concern a note.
 	Forgets []Forget `msgpack:"f"`
 
@@ -71,6 +73,7 @@ func (s *Shelf) readState() {
 // restorePeriods completes the periods at a start. queues are the copies that the store has found.
 func (s *Shelf) restorePeriods(queues []backingqueue.ID) {
 	for _, id := range queues {
+		s.state.LastQueue = max(s.state.LastQueue, id)
 		if s.periods[id] == nil && s.state.Version != 0 { // The copy is newer than STATE. Its period goes on only if the queue resumes from it.
 			s.periods[id] = []period{{When: Interval{s.state.Alive, Forever}, Keep: wholeLife.Keep}}
 		}

@@ -67,6 +67,11 @@ func (s *Shelf) refresh() {
 	defer s.mu.Unlock()
 	if known {
 		s.now, s.oldest, s.state.Alive = now, now.Add(-s.settings.Time.Milliseconds()), now
+		for i := range s.state.NodeGaps { // the gap of a crash ends when the node is up again
+			if g := &s.state.NodeGaps[i]; g.When.Until == Forever {
+				g.When.Until, g.LastQueue = now, s.state.LastQueue
+			}
+		}
 	}
 	if s.off {
 		s.oldest = Forever

@@ -542,3 +542,31 @@ func TestNewCopyDoesNotVouchForEarlierTimesAfterACrash(t *testing.T) {
 		}
 	})
 }
+
+func TestReplayThatNeedsSpaceTakesItFromWhatItHasReplayed(t *testing.T) {
+	withShelf(t, 60<<20, func(r *shelfRig) {
+		r.publish(500, 3)
+		r.remove(3, backingqueue.Purged)
+		r.traffic(2)
+		const messages, batch = 7000, 100
+		r.publish(messages, 1)
+		r.remove(1, backingqueue.Purged)
+		r.traffic(4)
+		for after := (removed.Position{}); after.Seq < messages; r.publish(batch, 2) {
+			must.Succeed(t, r.s.Removed().View(func(v *removed.View) error {
+				page, err := v.List(removed.Filter{Queue: 1, Causes: backingqueue.AnyCause, When: removed.Interval{Until: removed.Forever}}, after, batch)
+				if len(page) != batch || page[batch-1].Seq != after.Seq+batch {
+					t.Fatalf("messages behind %d were given up before their replay: %v", after.Seq, err)
+				}
+				var positions []removed.Position
+				for _, m := range page {
+					positions, after = append(positions, m.Position), m.Position
+				}
+				return v.MarkReplayed(1, positions)
+			}))
+		}
+		if r.wantFound("beside a replay", 3, 1, 500); len(r.found(1, backingqueue.AnyCause)) == messages {
+			t.Error("the replay has needed no space")
+		}
+	})
+}

@@ -72,8 +72,7 @@ func Excess(all []*Alteration) (warnings []string) {
 		warnings = append(warnings, "the new length limit dead-letters "+messagesByQueue(deadLettered, "to"))
 	}
 	if len(incomplete) > 0 {
-		warnings = append(warnings, "that includes the missing messages that may still return to "+firstOf("queue", incomplete)+
-			"; lift the limit before they do")
+		warnings = append(warnings, "that includes the missing messages that may still return to "+firstOf("queue", incomplete))
 	}
 	if len(streams) > 0 {
 		warnings = append(warnings, "the new retention may drop old messages from "+firstOf("stream", streams))

@@ -106,12 +106,18 @@ func (s *Service) searchRemoved(ctx context.Context, r selection.Search) (none s
 
 // Kept says what is kept of the messages that an operator has purged or deleted from a queue within the last age. Only command-line tools
 // may use it.
-func (s *Service) Kept(ctx context.Context, vhost, name string, cause backingqueue.Cause, age time.Duration) (selection.Kept, error) {
+func (s *Service) Kept(
+	ctx context.Context, vhost, name string, cause backingqueue.Cause, age time.Duration, messages uint64,
+) (kept selection.Kept, _ error) {
 	q, err := s.queue(vhost, name)
 	if err != nil {
 		return selection.Kept{}, err
 	}
-	return s.cfg.Shelves.Kept(ctx, q, cause, age), nil
+	if messages > 0 {
+		kept = s.cfg.Shelves.Kept(ctx, q, cause, age)
+	}
+	kept.MissingOn = s.cfg.Shelves.MissingOf(q, age)
+	return kept, nil
 }
 
 // Forget erases the messages that a queue has removed so far. For a tool or an administrator, that includes the earlier queues of the name.

@@ -185,6 +185,8 @@ func (s *Service) pruneAndCountRunning(owner string) (running int) {
 type Query struct {
 	VHost, Queue, ID string // with Cancel, the running ones among them are cancelled
 	Cancel           bool
+	// OnlyPresentQueue leaves out the replays for earlier queues of the name.
+	OnlyPresentQueue bool
 	// Wait is how long to wait for the tasks to end.
 	Wait time.Duration
 }
@@ -199,7 +201,7 @@ func (s *Service) Tasks(ctx context.Context, q Query) []selection.Task {
 			return t.status.ID != q.ID || t.status.VHost != q.VHost || t.status.Queue != q.Queue
 		}
 		isOfQueue := missing == nil && t.queue == now.ID
-		if t.status.Verb == "replay" && mayReadEarlier(rights.FromContext(ctx)) { // it may outlast the queue, or concern an earlier one
+		if t.status.Verb == "replay" && !q.OnlyPresentQueue { // it may outlast the queue, or concern an earlier one
 			isOfQueue = t.status.VHost == q.VHost && t.status.Queue == q.Queue
 		}
 		return !isOfQueue || t.status.DryRun || q.Cancel && !t.ended.IsZero()

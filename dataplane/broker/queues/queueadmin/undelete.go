@@ -228,6 +228,8 @@ func (m *Masters) reportUndeletion(ctx context.Context, deleted []*state.Deleted
 			out.Down = append(out.Down, q.Name)
 		} else if q.LastLossEpoch > before[q.ID].LastLossEpoch {
 			warn("queue '%s' may lack messages, because no complete copy of it was left", q.Name)
+		} else if holders := q.Holders(); len(holders) > 0 && (f.Lost > 0 || f.LostMore) {
+			warn("more messages may still return to queue '%s' from %s", q.Name, strings.Join(holders, " or "))
 		}
 	})
 	if counted {

@@ -15,7 +15,11 @@ func (c *queueCopy) RecordPurge() (number uint64) {
 		return 0
 	}
 	c.purges++
-	c.notePurge(c.purges, &state.NotePurge{Queue: c.q.ID, Purge: c.replica.DescribePurge()})
+	purge := c.replica.DescribePurge()
+	if !c.host.featureEnabled(state.FeatureRelease9) {
+		purge.Missing, purge.MissingAt = nil, 0
+	}
+	c.notePurge(c.purges, &state.NotePurge{Queue: c.q.ID, Purge: purge})
 	return c.purges
 }
 

@@ -80,6 +80,8 @@ type keptRequest struct {
 type keptAnswer struct {
 	Since  clock.Even `msgpack:"t"`
 	Partly bool       `msgpack:"p"`
+	// AtMost is an upper bound of their number.
+	AtMost int `msgpack:"n"`
 }
 
 func (c *Cluster) kept(v *removed.View, r keptRequest) (a keptAnswer, _ error) {
@@ -89,12 +91,28 @@ func (c *Cluster) kept(v *removed.View, r keptRequest) (a keptAnswer, _ error) {
 	if len(first) > 0 {
 		a.Since, a.Partly = first[0].RemovedAt, c.cfg.IsNearAlarm()
 	}
+	if q, exists := c.queueByID(r.Queue); exists {
+		a.AtMost, _ = v.Estimate(q.Vhost, q.Name, of.Causes, when)
+	}
 	for _, g := range v.Coverage(r.Queue, of.Causes).Gaps {
 		if g.Why == removed.GivenUp && g.When.Overlaps(when) {
 			a.Since, a.Partly = cmp.Or(a.Since, max(g.When.From, when.From)), true
 		}
 	}
 	return a, err
+}
+
+func (c *Cluster) queueByID(id backingqueue.ID) (q *state.Queue, exists bool) {
+	c.cfg.View(func(st *state.State) { q, exists = st.QueueByID(uint64(id)) })
+	return q, exists
+}
+
+// MissingOf returns the nodes that have yet to return with messages which a purge within the last age has removed, or "".
+func (c *Cluster) MissingOf(q *state.Queue, age time.Duration) string {
+	if at, holders := awaitedPurge(q); at >= c.cfg.Clock.Time().Add(-(age + transitTime).Milliseconds()) {
+		return holders
+	}
+	return ""
 }
 
 // Kept says what the copies of a queue keep of the messages that an operator has removed within the last age. It waits only briefly.
@@ -110,15 +128,15 @@ func (c *Cluster) Kept(ctx context.Context, q *state.Queue, cause backingqueue.C
 		return !slices.ContainsFunc(q.Members, func(m state.Member) bool { return m.Node == node })
 	})
 	answers, err := askAll[keptAnswer](ctx, p, callKept, keptRequest{backingqueue.ID(q.ID), cause, age})
-	since, hasAll := removed.Forever, false
+	since, hasAll, atMost := removed.Forever, false, 0
 	for _, a := range answers {
 		if a.body.Since != 0 {
-			since, hasAll = min(since, a.body.Since), hasAll || !a.body.Partly
+			since, hasAll, atMost = min(since, a.body.Since), hasAll || !a.body.Partly, max(atMost, a.body.AtMost)
 		}
 	}
 	switch {
 	case since != removed.Forever:
-		return selection.Kept{Since: calendar.Real(since), Partly: !hasAll}
+		return selection.Kept{Since: calendar.Real(since), Partly: !hasAll, AtMost: atMost}
 	case err != nil && c.cfg.KeepingTime > 0:
 		return selection.Kept{Since: calendar.Real(began)}
 	}

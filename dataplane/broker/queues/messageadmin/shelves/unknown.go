@@ -54,7 +54,7 @@ func (s *Search) AddUnknown(ctx context.Context, to *selection.Caveats) error {
 		all.name = s.request.Queue
 		all.addUnknown(to, s.when, 0, sentence(all.silences()))
 	case to.IsComplete() && s.guard.MayRead(ctx, s.request.Queue, true) == nil:
-		to.AddNote(fmt.Sprintf("Deleted queues may be missing, because %s.", sentence(all.silences())))
+		to.AddNote(fmt.Sprintf("The removals of deleted queues may not all have been searched, because %s.", sentence(all.silences())))
 	}
 	return nil
 }
@@ -153,6 +153,19 @@ func (q *inquiry) judge(to *selection.Caveats) {
 	for _, period := range open {
 		q.addUnknown(to, period, start, q.explain(period))
 	}
+	at, holders := awaitedPurge(q.record)
+	if purge := (removed.Interval{From: at, Until: at}); at >= start && q.causes.Has(backingqueue.Purged) && q.when.Overlaps(purge) {
+		q.addUnknown(to, purge, start, "a purge has removed missing messages, which are kept once "+holders+" has joined the queue again")
+	}
+}
+
+// awaitedPurge returns the time of a purge that has removed missing messages, and the nodes that have yet to return with them. It returns 0
+// if there are none.
+func awaitedPurge(q *state.Queue) (at clock.Even, holders string) {
+	if q == nil || q.Purge == nil || len(q.Holders()) == 0 {
+		return 0, ""
+	}
+	return q.Purge.MissingAt, strings.Join(q.Holders(), " or ")
 }
 
 func gapsOf(c queueCoverage) (all []removed.Interval) {
@@ -211,7 +224,7 @@ func (q *inquiry) explain(period removed.Interval) string {
 	case len(q.silent) > 0:
 		reasons = []string{"no node that answers had a complete copy of the queue then"}
 	default:
-		return "no node had a complete copy of the queue then, or keep-removed was none, or the feature flag warren_0_9 was not enabled"
+		return "no node is known to have kept them, as shortly before a failover with loss, under keep-removed none, or before warren_0_9"
 	}
 	return sentence(append(reasons, q.silences()...))
 }

@@ -45,7 +45,7 @@ func TestUnknownPeriods(t *testing.T) {
 		},
 		"a crash":               {q: inquiry{reports: reports{report("a", always, always, crash)}}, want: "600-610 a crashed"},
 		"a gap before the time": {q: inquiry{reports: reports{report("a", always, always, givenUp)}, when: seconds(301, 1000)}},
-		"a late copy":           {q: inquiry{reports: reports{report("a", late, late)}}, want: "0-399 no node had a complete copy"},
+		"a late copy":           {q: inquiry{reports: reports{report("a", late, late)}}, want: "0-399 no node is known to have kept"},
 		"a former copy": {q: inquiry{reports: reports{report("a", early, early)}, silent: []string{"b"}},
 			want: "500-0 no node that answers"},
 		"the whole keeping time": {q: inquiry{reports: reports{report("a", always, always)}, when: seconds(95, 1000), elapsed: 5000}},

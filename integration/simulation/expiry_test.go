@@ -18,7 +18,7 @@ func TestStagedQueueExpiresWithDeadLetters(t *testing.T) {
 		})
 		must(t, err)
 		n.store("one", "two")
-		c.logs("waiting dead letters are deleted with it.* messages=2")
+		c.logs("has expired, and its messages are deleted with it.* messages=2 .*list_deleted")
 	})
 }
 

@@ -35,8 +35,11 @@ func leases(t *testing.T, joining bool, lease, phase time.Duration) {
 		n.Start()
 	}
 	next, old, _ := c.roles()
-	c.fill(old, "q", 50)
 	ch := old.channel()
+	// A durable queue would wait for its old master, rather than continue from a mirror that was not following yet.
+	_, err := ch.QueueDeclare("q", !joining, false, false, false, nil)
+	must(t, err)
+	publish(t, ch, "q", 0, 50)
 	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second + phase)))
 	// The old master hears of everything long after the leader has decided it.
 	c.net.set(next.Machine.Name, old.Machine.Name, func(p *Path) { p.Latency = 100 * time.Millisecond })

@@ -25,6 +25,8 @@ var laterFields = map[string]bool{
 	"DeleteVhost.Permanent":           true,
 	"DeleteVhost.KeepAutoDelete":      true,
 	"DeleteExchange.Keep":             true,
+	"Purge.Missing":                   true,
+	"Purge.MissingAt":                 true,
 	"DeleteQueue.Expired":             true,
 	"EnableFeature.Vhosts":            true,
 	"MirrorUnsynchronised.UnlessLast": true,

@@ -123,3 +123,6 @@ func (p *Process) SetTime(now clock.Even) {
 		p.stats.growth.Measure(now, p.readyCount(), p.outstanding())
 	}
 }
+
+// Now returns the time that SetTime was last given.
+func (p *Process) Now() clock.Even { return p.now }

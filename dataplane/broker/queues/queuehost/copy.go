@@ -12,7 +12,6 @@ import (
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/copyaccess"
 	"warren/dataplane/broker/queues/mastership"
-	"warren/dataplane/door"
 	"warren/dataplane/gm"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/mirror"
@@ -83,7 +82,6 @@ type queueCopy struct {
 
 	log              *slog.Logger
 	q                *state.Queue
-	args             door.Table // q's decoded arguments; other copies may share the table
 	replica          *mirror.Replica
 	store            *snapshot.Tap  // the replica's storage, wrapped so that backups can watch it
 	found, unwritten bool           // as of the opening of the store; see mastership.Disk
@@ -92,7 +90,6 @@ type queueCopy struct {
 	process          *queue.Process
 	lackedLease      bool                         // it is master, and lacked a lease in the last batch
 	timeSetInBatch   bool                         // the process has been told the time in this batch
-	now              clock.Even                   // that time
 	unseen           mastership.RedeliveryTracker // whether an earlier master may have delivered without this copy's knowledge
 	wakeAt           clock.Even                   // when the next evWake is scheduled
 	flushAgain       bool                         // something was done after the last Flush
@@ -134,9 +131,8 @@ func newCopy(h *Host, q *state.Queue) *queueCopy {
 func (c *queueCopy) prepare() {
 	h, q := c.host, c.q
 	c.log = h.cfg.Log.With("queue", q.Name, "vhost", q.Vhost)
-	c.readArguments(q)
 	c.unseen = mastership.RedeliveryTracker{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed}
-	options := declare.OptionsOf(q, c.args)
+	options := declare.OptionsOf(q, c.argumentsOf(q))
 	options.Limits, options.Deaths = h.cfg.QueueLimits, h.cfg.Deaths
 	options.Copies, options.Purges, options.Permits = c, c, &c.permits
 	c.process = queue.New(options)
@@ -254,8 +250,7 @@ func (c *queueCopy) setProcessTime() {
 		if c.idle.Load() != nil {
 			c.idle.Store(nil)
 		}
-		c.now = c.host.cfg.Clock.Time()
-		c.process.SetTime(c.now)
+		c.process.SetTime(c.host.cfg.Clock.Time())
 	}
 }
 

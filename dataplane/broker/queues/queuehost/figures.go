@@ -183,14 +183,14 @@ func (c *queueCopy) figures() info.Figures {
 		f.Altered = c.q.Altered
 	}
 	if r := f.Rejections; r != nil {
-		r.Since = c.calendar().Real(c.now.Add(-r.First))
+		r.Since = c.calendar().Real(c.process.Now().Add(-r.First))
 	}
 	if c.letters.out != nil {
 		c.letters.out.AddLosses(&f.Discarded)
 		f.DroppedLetters = c.letters.out.RecentDrops(c.q, c.letters.to, c.host.cfg.Clock.Time())
 		f.StalledLetters = min(c.letters.out.Stalled(), uint64(counters.DeadLetters))
 	}
-	f.FailureRates = c.failures.Measure(c.now, counters.Rejected, f.Discarded.Destroyed())
+	f.FailureRates = c.failures.Measure(c.process.Now(), counters.Rejected, f.Discarded.Destroyed())
 	if s := counters.SingleActive; s != nil {
 		f.SingleActiveConsumerTag = s.Tag
 		f.Active = info.ConsumerID{Node: s.Node.Name, Incarnation: s.Node.Incarnation, Number: s.ID}

@@ -41,7 +41,7 @@ func (l *letters) send(letter *queue.Letter) {
 		}
 	}
 	// Arrived is the earliest time at which the message may have come to the queue.
-	letter.Arrived = l.c.replica.Arrivals().Of(letter.Position.Seq, l.c.now).From
+	letter.Arrived = l.c.replica.Arrivals().Of(letter.Position.Seq, l.c.process.Now()).From
 	if !l.out.Send(l.c.q, l.to, letter, clock.Read(l.c.host.cfg.Clock)) {
 		l.unrouted = append(l.unrouted, letter.Position)
 	}

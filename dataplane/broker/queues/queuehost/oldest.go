@@ -8,7 +8,7 @@ import (
 )
 
 // Now implements mirror.Calendar.
-func (e env) Now() clock.Even { return e.c.now }
+func (e env) Now() clock.Even { return e.c.process.Now() }
 
 // oldest caches the facts about a queue's oldest message that the queue's figures need, because the message may have to be read from the
 // disk.
@@ -25,9 +25,9 @@ func (c *queueCopy) describeOldest(f *info.Figures, seq uint64) {
 	if seq == 0 {
 		return
 	}
-	arrival := c.replica.Arrivals().Of(seq, c.now)
+	arrival := c.replica.Arrivals().Of(seq, c.process.Now())
 	f.OldestArrival, f.OldestAgeAtLeast = arrival.Since(), arrival.IsLowerBound()
-	*f = withCurrentAges(*f, c.now)
+	*f = withCurrentAges(*f, c.process.Now())
 	if c.oldest.seq != seq || c.oldest.epoch != c.q.Epoch {
 		cursor := c.replica.Store().Cursor() // A separate cursor leaves the consumers' read-ahead buffer alone.
 		defer cursor.Release()

@@ -8,6 +8,7 @@ import (
 
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/mastership"
+	"warren/dataplane/door"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/mirror"
 	"warren/dataplane/mirror/snapshot"
@@ -19,19 +20,19 @@ import (
 // This file makes a node's copy of a queue follow the queue's record in the metadata, and opens, closes and deletes the copy. "The repair"
 // is what follows an error: the copy is closed, and later opened again (failure.go).
 
-// readArguments decodes the queue's arguments into c.args. Unreadable arguments are logged, and have no effect.
-func (c *queueCopy) readArguments(q *state.Queue) {
+// argumentsOf decodes a queue's arguments. Other copies may share the table. Unreadable arguments are logged, and have no effect.
+func (c *queueCopy) argumentsOf(q *state.Queue) door.Table {
 	args, err := c.host.arguments.read(q.Arguments)
 	if err != nil {
 		c.log.Error("cannot read the queue's arguments; they have no effect", "error", err)
 	}
-	c.args = args
+	return args
 }
 
 // configure gives the queue process the settings that follow from the queue's arguments, its policies, the feature flags, and the holds
 // that protect queues during a restore or an adoption.
 func (c *queueCopy) configure() {
-	settings := declare.SettingsOf(c.q, c.args)
+	settings := declare.SettingsOf(c.q, c.argumentsOf(c.q))
 	if c.q.IsTable() {
 		c.host.limitTable(c.q.Name, &settings.Settings)
 	}
@@ -61,8 +62,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 		c.entry.noteDown()
 	}
 	if !bytes.Equal(c.q.Arguments, q.Arguments) {
-		c.readArguments(q)
-		c.process.Alter(declare.OptionsOf(q, c.args))
+		c.process.Alter(declare.OptionsOf(q, c.argumentsOf(q)))
 	}
 	c.predecessor = mastership.PredecessorAfter(c.predecessor, c.q, q)
 	c.q = q

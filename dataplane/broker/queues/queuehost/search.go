@@ -76,7 +76,7 @@ func (s Server) read(ctx context.Context, id uint64) (*storeReading, error) {
 				Calendar: c.calendar(),
 			},
 			c: c, store: store, release: release, leased: c.leases.held(), recoverable: c.RecoverableCount(),
-			horizon: selection.SearchBound{Queue: id, End: max(stats.NextSeq, 1), Epoch: c.q.Epoch, Time: c.now, Messages: stats.Messages},
+			horizon: selection.SearchBound{Queue: id, End: max(stats.NextSeq, 1), Epoch: c.q.Epoch, Time: c.process.Now(), Messages: stats.Messages},
 		}, nil
 	})
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/config"
 )
 
 // damageSize makes a queue of the test span several files of the small disks.
@@ -173,7 +174,11 @@ func (d *damaged) fill(ch *rabbit.Channel, from, to int) {
 }
 
 func damage(t *testing.T, seed uint64) {
-	c := New(t, Options{Seed: seed, Nodes: 3, Path: Path{Latency: 100 * time.Microsecond}, Disk: Speed{Sync: time.Millisecond}})
+	c := New(t, Options{
+		Seed: seed, Nodes: 3, Path: Path{Latency: 100 * time.Microsecond}, Disk: Speed{Sync: time.Millisecond},
+		// Under the default limit these small disks are so close to their alarm that lost messages would wait for room.
+		Configure: func(c *config.Config) { c.DiskFree = config.Limit{Absolute: damageDisk / 8} },
+	})
 	d := &damaged{t: t, c: c, rng: rand.New(rand.NewPCG(seed, 15))}
 	for _, n := range c.Nodes {
 		n.disk.mem.Limit(damageDisk)

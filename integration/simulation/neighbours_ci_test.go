@@ -13,8 +13,8 @@ func TestIdleNodeRestsItsDisk(t *testing.T) {
 		time.Sleep(time.Minute)
 		before := n.disk.syncs.Load()
 		time.Sleep(4 * time.Minute)
-		if syncs := n.disk.syncs.Load() - before; syncs < 15 || syncs > 20 {
-			t.Errorf("%d syncs in four minutes, want those of four test writes a minute", syncs)
+		if syncs := n.disk.syncs.Load() - before; syncs < 15 || syncs > 28 {
+			t.Errorf("%d syncs in four minutes, want those of four test writes and one state of the removed messages a minute", syncs)
 		}
 	})
 }

@@ -26,7 +26,8 @@ import (
 //  1. A search finds nothing but the persistent messages that were destroyed, with their cause. It finds no message that is in its queue.
 //  2. It finds all of them, or says that their time is unknown.
 //  3. It has no unknown time unless disk space was short, or a crash has hit every copy within seconds of a removal that no operator made.
-//  4. A replay brings back what the search has found, in order. A second replay brings back nothing, whichever node is asked.
+//  4. A replay brings back what the search has found, in order, or says that space was short. A second replay brings back nothing,
+//     whichever node is asked.
 //  5. A forgotten message cannot be read, and leaves the shelves of all nodes.
 
 const (
@@ -66,6 +67,7 @@ func playRemovals(t *testing.T, sc *Scenario) {
 		n.Start()
 	}
 	h.c.awaitNodes()
+	time.Sleep(2 * time.Second) // A node vouches for no time before it has first written the state of its shelf.
 	insist(h.c.Nodes[0], admin.SetPolicy, policyOf(ballast, mirrored))
 	h.c.fill(h.c.Nodes[0], ballast, 0)
 	for i := 0; i < removalEpisodes && !t.Failed(); i++ {
@@ -200,7 +202,7 @@ func coversTime(c *selection.Caveats, when [2]time.Time) bool {
 // replay checks rule 4.
 func (h *removalHistory) replay(q *removingQueue, want []string) {
 	target := q.name + "-again"
-	h.runTask(selection.TaskRequest{VHost: "/", Queue: q.name, Removed: q.removals(), Destination: &selection.Destination{To: target}})
+	task := h.runTask(selection.TaskRequest{VHost: "/", Queue: q.name, Removed: q.removals(), Destination: &selection.Destination{To: target}})
 	var got []string
 	h.withChannel(func(ch *rabbit.Channel) error {
 		for {
@@ -215,7 +217,10 @@ func (h *removalHistory) replay(q *removingQueue, want []string) {
 			must(h.c.t, d.Ack(false))
 		}
 	})
-	time.Sleep(time.Second) // The acknowledgements become stable before the next fault.
+	time.Sleep(time.Second)                                // The acknowledgements become stable before the next fault.
+	if h.short && coversTime(&task.Caveats, q.removedAt) { // the nodes may have given messages up since the search
+		want = slices.DeleteFunc(want, func(name string) bool { return !slices.Contains(got, name) })
+	}
 	if !slices.Equal(got, want) {
 		h.c.t.Errorf("a replay does not bring back exactly what was found and not replayed before\n%s gives %v, want %v", q.name, got, want)
 	}
@@ -225,9 +230,9 @@ func (h *removalHistory) replay(q *removingQueue, want []string) {
 	q.replayed = append(q.replayed, got...)
 }
 
-func (h *removalHistory) runTask(order selection.TaskRequest) {
-	must(h.c.t, h.client.askWithin(mending, func(ctx context.Context, n admin.Node) error {
-		task, err := admin.StartTask(ctx, n, order)
+func (h *removalHistory) runTask(order selection.TaskRequest) (task selection.Task) {
+	must(h.c.t, h.client.askWithin(mending, func(ctx context.Context, n admin.Node) (err error) {
+		task, err = admin.StartTask(ctx, n, order)
 		for err == nil && task.State == selection.Running {
 			query := admin.TaskQuery{VHost: "/", Queue: order.Queue, ID: task.ID, Wait: time.Second, Local: true}
 			err = admin.MessageTasks.Each(ctx, n, query, func(now selection.Task) error { task = now; return nil })
@@ -237,6 +242,7 @@ func (h *removalHistory) runTask(order selection.TaskRequest) {
 		}
 		return err
 	}))
+	return task
 }
 
 func (h *removalHistory) forget(q *removingQueue) {

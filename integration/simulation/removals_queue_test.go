@@ -40,7 +40,7 @@ var removalWays = []removalWay{
 		remove: func(_ *removalHistory, q *removingQueue) int { return len(q.published) - removalMaxLength }},
 	{name: "a rejection", cause: backingqueue.Rejected, remove: (*removalHistory).reject},
 	{name: "a dead letter without a target", cause: backingqueue.Rejected, args: rabbit.Table{"x-dead-letter-exchange": "amq.fanout"},
-		remove: (*removalHistory).reject},
+		remove: (*removalHistory).rejectAndAwait},
 	{name: "a kept acknowledgement", cause: backingqueue.Acknowledged, policy: `"keep-removed":"all"`, remove: (*removalHistory).acknowledge},
 	{name: "an acknowledgement", remove: (*removalHistory).acknowledge},
 	{name: "a dead letter that arrives", args: rabbit.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": ballast},
@@ -207,6 +207,16 @@ func (h *removalHistory) take(q *removingQueue, to *selection.Destination) int {
 
 func (h *removalHistory) reject(q *removingQueue) int {
 	return h.settle(q, func(d *rabbit.Delivery) error { return d.Reject(false) })
+}
+
+// rejectAndAwait also waits until the dead letters have left the queue. Until then they are not removed, and a fault would delay that.
+func (h *removalHistory) rejectAndAwait(q *removingQueue) int {
+	count := h.reject(q)
+	h.c.Eventually(time.Minute, "the dead letters leave "+q.name, func() bool {
+		held, _ := h.search(q, nil)
+		return len(held) == len(q.published)-count
+	})
+	return count
 }
 
 func (h *removalHistory) acknowledge(q *removingQueue) int {

@@ -39,8 +39,10 @@ func measureReturn(b *testing.B, messages int, gaps bool) {
 	c, network := cluster.StartCut(b, 3, "")
 	leaveBacklog(b, c, messages, gaps)
 	c.Ctl(1, "set_policy", "ha", "^orders$", `{"ha-mode":"all"}`)
-	cluster.Eventually(b, harness.Hang, "both mirrors have joined", func() bool { return len(harness.CopiesOf(c, 1, "orders").Mirrors) == 2 })
-	time.Sleep(time.Second) // for their baselines
+	cluster.Eventually(b, harness.Hang, "both mirrors have their baselines", func() bool {
+		const follows = "this node's copy follows the master"
+		return strings.Contains(c.Log(2), follows) && strings.Contains(c.Log(3), follows)
+	})
 	c.Kill(1)
 	cluster.Eventually(b, harness.Hang, "a mirror is master", func() bool { return harness.CopiesOf(c, 2, "orders").Master > 1 })
 

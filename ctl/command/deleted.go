@@ -91,7 +91,8 @@ func (c *call) warnOfEarlierDeletions(ctx context.Context, node Client, vhost, q
 // how to get those back.
 func (c *call) removeJobs(ctx context.Context, node Client, jobs admin.RemovedJobs, remove func() error) error {
 	began := time.Now()
-	if err := remove(); err != nil || jobs.Shovel == "" && !jobs.Links {
+	removesJobs := jobs.Shovel != "" || jobs.Links
+	if err := remove(); err != nil || !removesJobs {
 		return err
 	}
 	jobs.Age = time.Since(began)

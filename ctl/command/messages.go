@@ -139,7 +139,9 @@ func (c *messagesCall) prepare() error {
 	if mayCoverVHost && cc.NArg() == 1 && cc.Args().First() == "" {
 		return &cliUsageError{"the queue's name is empty; leave it out to search all queues of the virtual host"}
 	}
-	if cc.NArg() != 1 && !(mayCoverVHost && cc.NArg() == 0) || cc.Command.Name == "forget" && cc.Args().First() == "" {
+	namesItsScope := cc.NArg() == 1 || (mayCoverVHost && cc.NArg() == 0)
+	forgetsWithoutName := cc.Command.Name == "forget" && cc.Args().First() == ""
+	if !namesItsScope || forgetsWithoutName {
 		return &cliUsageError{fmt.Sprintf("%s takes one queue; see warren %[1]s --help", c.command.name)}
 	}
 	if err := shared.refuseEmptyFlags("vhost", "p", "to", "by", "task"); err != nil {

@@ -193,7 +193,8 @@ func (a deletedAdmin) undelete(ctx context.Context, c admin.DeletedSelector) (in
 // noteMissing adds to the outcome of an undeletion how many of the deleted messages have not returned.
 func (d deletion) noteMissing(out *info.Undeletion) {
 	t := d.tombstone
-	if d.queue != nil && !counted(t, []*state.DeletedQueue{d.queue}) || !t.Deletion.Counted {
+	queueIsUncounted := d.queue != nil && !counted(t, []*state.DeletedQueue{d.queue})
+	if queueIsUncounted || !t.Deletion.Counted {
 		return
 	}
 	out.Transient = &t.Deletion.Transient

@@ -30,7 +30,8 @@ type unstoredBatch struct {
 
 // begin asks for room before a batch of so many bytes. It fails with errNoRoom unless Config.MayFill allows the batch.
 func (in *intake) begin(bytes int) error {
-	if in.r.refusedBytes = 0; !in.r.mayFill(bytes) {
+	in.r.refusedBytes = 0
+	if !in.r.mayFill(bytes) {
 		in.r.refusedBytes = bytes
 		return errNoRoom
 	}

@@ -127,7 +127,8 @@ func (s *positionSet) remove(rs []backingqueue.Range) (removed int) {
 		s.chunks[s.firstUsed].runs = nil
 		s.firstUsed++
 	}
-	if s.count -= removed; s.count == 0 {
+	s.count -= removed
+	if s.count == 0 {
 		*s = positionSet{}
 	}
 	return removed

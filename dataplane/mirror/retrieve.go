@@ -101,7 +101,8 @@ func (r *Replica) sendWant(m gm.Member, v *retrieval) {
 	if v.asked || v.paused || v.after > r.term.persisted || r.limits.NoteReached("UnstoredBytes", v.intake.unstoredBytes >= r.limits.UnstoredBytes) {
 		return
 	}
-	if v.lacksRoom = v.lacksRoom && !r.hasRoomAgain(); v.lacksRoom {
+	v.lacksRoom = v.lacksRoom && !r.hasRoomAgain()
+	if v.lacksRoom {
 		v.paused = true
 		return
 	}

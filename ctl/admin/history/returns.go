@@ -59,7 +59,7 @@ func (d *draft) lossesEndingIn(reason Reason) (n int) {
 		queue := [2]string{e.VHost, e.Queue}
 		// The promoted copy may report its loss after the promotion was withdrawn.
 		withdrawn := last[queue].Reason == Withdrawn && e.isCountedLoss()
-		if e.Kind == Return || e.isLossOrDoubt() && !withdrawn {
+		if e.Kind == Return || (e.isLossOrDoubt() && !withdrawn) {
 			last[queue] = e
 		}
 	}

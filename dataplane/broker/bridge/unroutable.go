@@ -145,7 +145,8 @@ func (r *run) keep(tag uint64, l OutgoingMessage) error {
 		m.route = tag
 	}
 	var buffered bool
-	if m.buffered, buffered = k.diskBuffer.Put(l.Content); buffered {
+	m.buffered, buffered = k.diskBuffer.Put(l.Content)
+	if buffered {
 		k.bufferedBytes += m.size
 		r.release(l)
 	} else {
@@ -191,8 +192,10 @@ func (r *run) needsNewConsumer() bool {
 	step := r.held.Size() / 4
 	// The prefetch in bytes is out of date if the buffered bytes exceed its allowance by a quarter of the window, or have fallen to half of
 	// a large allowance.
-	byteLimitIsOff := k.bufferedBytes-k.allowedBytes >= step || k.allowedBytes >= step && k.bufferedBytes <= k.allowedBytes/2
-	due := 2*k.sinceSubscribe >= r.prefetch || byteLimitIsOff && r.limitsBytes()
+	hasGrown := k.bufferedBytes-k.allowedBytes >= step
+	hasShrunk := k.allowedBytes >= step && k.bufferedBytes <= k.allowedBytes/2
+	byteLimitIsOff := hasGrown || hasShrunk
+	due := 2*k.sinceSubscribe >= r.prefetch || (byteLimitIsOff && r.limitsBytes())
 	return due && 2*r.transfer.InFlight() <= r.prefetch && !r.keptLimitReached() && !r.held.IsCongested()
 }
 

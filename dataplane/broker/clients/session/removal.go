@@ -41,11 +41,13 @@ func (d Deletion) mayBeMistake(count removals.Count) bool {
 // messages are transient, and whether it has lost messages that an absent copy may still bring back.
 func (s *Service) completeCount(ctx context.Context, q *state.Queue, count *removals.Count) {
 	hasAbsentCopy := len(contents.SourcesOf(q, nil).Unsearched) > 0 && !count.Incomplete
-	if s.cfg.DeletionRecord == nil || !q.CanBeUndeleted() || count.Messages == 0 && !hasAbsentCopy {
+	isSurelyEmpty := count.Messages == 0 && !hasAbsentCopy
+	if s.cfg.DeletionRecord == nil || !q.CanBeUndeleted() || isSurelyEmpty {
 		return
 	}
 	exact := s.cfg.Count(ctx, []*state.Queue{q})
-	count.Transient, count.Incomplete = exact.Transient, count.Incomplete || hasAbsentCopy && exact.Incomplete
+	count.Transient = exact.Transient
+	count.Incomplete = count.Incomplete || (hasAbsentCopy && exact.Incomplete)
 }
 
 // keep returns the description with which the deletion of q is kept, or nil.

@@ -61,7 +61,9 @@ func Of(s Sources, a Account) Contents {
 	if a.HasPositions || !a.Known {
 		copies = slices.Concat(copies, s.Unsearched)
 	}
-	if unknown := a.LostMore || !a.Known; len(copies) > 0 && (a.Lost > 0 || unknown) {
+	unknown := a.LostMore || !a.Known
+	mayLackMessages := a.Lost > 0 || unknown
+	if len(copies) > 0 && mayLackMessages {
 		c.Missing, c.Unknown, c.WaitsFor = a.Lost, c.Unknown || unknown, append(c.WaitsFor, copies...)
 	}
 	slices.Sort(c.WaitsFor)

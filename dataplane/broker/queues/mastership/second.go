@@ -86,7 +86,8 @@ func (s *SecondCopyWait) Decide(q *state.Queue, in SecondCopyInputs) (remedy Rem
 		if in.Now < s.until {
 			return AwaitMirror, s.until
 		}
-		if s.overdue = GiveUpOnMirror; unanswered {
+		s.overdue = GiveUpOnMirror
+		if unanswered {
 			s.overdue = GiveUpOnStandIn
 		}
 	}

@@ -47,7 +47,8 @@ func TestBacklogThatIsLargerThanTheFreeSpaceDrainsThroughTheDisk(t *testing.T) {
 		for got, began := 0, time.Now(); got < messages; got += len(w.bodies(q)) {
 			_, err := b.store.Usage() // as the node does, which wakes the janitor of a tight disk
 			w.must(err)
-			if time.Sleep(time.Second); time.Since(began) > 10*time.Minute {
+			time.Sleep(time.Second)
+			if time.Since(began) > 10*time.Minute {
 				t.Fatalf("only %d of %d messages were delivered", got, messages)
 			}
 		}

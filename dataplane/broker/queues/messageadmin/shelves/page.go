@@ -50,7 +50,8 @@ func (p *Page) merge(answers []answer[listAnswer], wanted func(epoch, seq uint64
 		if a.body.Epoch != p.epoch {
 			continue
 		}
-		if p.lists = append(p.lists, a); a.body.Cut {
+		p.lists = append(p.lists, a)
+		if a.body.Cut {
 			p.last = min(p.last, a.body.Seqs[len(a.body.Seqs)-1])
 		}
 		if len(p.lists) > 1 && slices.Equal(a.body.Seqs, p.lists[0].body.Seqs) { // the usual case

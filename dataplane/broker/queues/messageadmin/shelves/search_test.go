@@ -241,7 +241,8 @@ func TestKeptDescribesOnlyTheRecentPurge(t *testing.T) {
 		if r.nodes[a].isFull = true; !kept().Partly {
 			t.Error("a full disk keeps all")
 		}
-		if time.Sleep(time.Minute); kept() != (selection.Kept{}) {
+		time.Sleep(time.Minute)
+		if kept() != (selection.Kept{}) {
 			t.Error("an earlier purge counts")
 		}
 	})

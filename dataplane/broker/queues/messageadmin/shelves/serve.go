@@ -114,7 +114,8 @@ func list(v *removed.View, r listRequest) (a listAnswer, _ error) {
 	messages, err := v.List(r.Filter, r.After, r.Limit)
 	for i := range messages {
 		m := &messages[i]
-		if a.Epoch = messages[0].Epoch; m.Epoch != a.Epoch {
+		a.Epoch = messages[0].Epoch
+		if m.Epoch != a.Epoch {
 			break
 		}
 		a.Seqs, a.Sizes = append(a.Seqs, m.Seq), append(a.Sizes, uint64(m.RecordSize()))
@@ -168,7 +169,8 @@ func (c *Cluster) scan(v *removed.View, r scanRequest) (a scanAnswer, _ error) {
 			a.Gone = append(a.Gone, seq)
 		}
 	}
-	if a.Damaged = in.damaged; len(a.Damaged) > 0 {
+	a.Damaged = in.damaged
+	if len(a.Damaged) > 0 {
 		c.cfg.Log.Warn("cannot read some removed messages", "queue", r.Name, "messages", len(a.Damaged), "error", in.failure)
 	}
 	return a, err

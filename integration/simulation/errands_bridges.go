@@ -88,7 +88,8 @@ func (e *errand) copyStream() {
 	}
 }
 
-// federateExchange has a link whose queue at the upstream is replaced, or which follows another exchange there.
+// federateExchange has a link whose queue at the upstream is replaced, or which follows another exchange there. In the end, another
+// policy may displace that of the link while messages wait.
 func (e *errand) federateExchange() {
 	own, to := e.name+" exchange", e.destination()
 	e.on(e.c, "declare "+own, func(_ context.Context, ch *rabbit.Channel) error {
@@ -106,6 +107,9 @@ func (e *errand) federateExchange() {
 		}
 		e.send(e.c.far, followed, "")
 	}
+	if e.rng.IntN(2) == 0 {
+		e.displacePolicy(own)
+	}
 	e.collect(to, nil)
 }
 
@@ -122,6 +126,16 @@ func (e *errand) federate(exchange string) {
 	}
 	e.meant = upstream
 	e.step("federate "+exchange, func() error {
+		return e.ask(e.c, func(ctx context.Context, a admin.Node) error { return admin.SetPolicy.Do(ctx, a, policy) })
+	})
+}
+
+// displacePolicy sets a policy for mirroring that takes precedence over the policy of an exchange, and so ends the exchange's link.
+func (e *errand) displacePolicy(exchange string) {
+	policy := info.Policy{
+		VHost: "/", Name: e.name + " mirrors", Pattern: "^" + exchange + "$", ApplyTo: "all", Priority: 1, Definition: info.JSON(`{"ha-mode":"all"}`),
+	}
+	e.step("displace the policy of "+exchange, func() error {
 		return e.ask(e.c, func(ctx context.Context, a admin.Node) error { return admin.SetPolicy.Do(ctx, a, policy) })
 	})
 }

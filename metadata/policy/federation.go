@@ -15,6 +15,13 @@ func (d Definition) Upstreams() (u Upstreams, ok bool) {
 	return u, u != Upstreams{}
 }
 
+// AffectsExchanges reports whether the definition has a key that means something for an exchange: an upstream or an alternate exchange.
+func (d Definition) AffectsExchanges() bool {
+	_, federates := d.Upstreams()
+	_, hasAlternate := d.Raw("alternate-exchange")
+	return federates || hasAlternate
+}
+
 func validateFederation(ms []decodedEntry) error {
 	given := 0
 	for _, m := range ms {

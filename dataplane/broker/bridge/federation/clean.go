@@ -3,6 +3,7 @@ package federation
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -27,8 +28,10 @@ type cleaner struct {
 type bufferNeeds struct {
 	// successorURIs are the addresses of the current links that would use the same buffer if they led to the same upstream broker.
 	successorURIs [][]parameter.URI
-	// wanted is set if the buffer's messages must still be moved, because neither the upstream nor the exchange's federation was removed.
+	// wanted is set if the buffer's messages must still be moved; see Link.KeepsBacklog.
 	wanted bool
+	// displaced is set if the link has ended only because another policy has displaced its own, so that its addresses are still current.
+	displaced bool
 	// hasLinkAtOtherSite is set if the exchange has a link from the same source under another site (see bridge.Site), which does not use this link's
 	// queue.
 	hasLinkAtOtherSite bool
@@ -37,10 +40,11 @@ type bufferNeeds struct {
 // bufferNeeds reads from the current metadata whether the ended link's buffer is still needed.
 func (l *cleaner) bufferNeeds() (o bufferNeeds) {
 	l.View(func(s *state.State) {
-		links := linksOfExchange(s, l.VHost, l.Name)
-		_, defined := s.Parameter(l.VHost, parameter.ComponentUpstream, l.Upstream.Name)
-		o.wanted = defined && len(links) > 0
-		for _, h := range links {
+		o.wanted = l.KeepsBacklog(s)
+		o.displaced = slices.ContainsFunc(displacedLinks(s, l.VHost, l.Name), func(other Link) bool {
+			return other.Upstream.Name == l.Upstream.Name && reflect.DeepEqual(other.Upstream.URIs, l.Upstream.URIs)
+		})
+		for _, h := range linksOfExchange(s, l.VHost, l.Name) {
 			switch {
 			case h.Source() != l.Source():
 			case cmp.Or(h.Record.Site, l.Cluster) != cmp.Or(l.Record.Site, l.Cluster):
@@ -60,8 +64,21 @@ func includes(all [][]parameter.URI, one []parameter.URI) bool {
 // clean deletes the buffer unless a link on any node still needs it. An abandoned buffer would receive a copy of every message for ever. If
 // the buffer's messages are still wanted, clean unbinds the buffer and first moves them to the local exchange, reporting to emptying. If
 // emptying is nil, it returns bridge.ErrEmptying instead of moving them.
-func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err error) {
+//
+// The runner gives up an upstream that fails for hours, since an edit may have replaced it for that reason. The upstream of a displaced link
+// is still the right one, so clean reports its failures as bridge.ErrNotEmpty, which the runner retries without end.
+func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 	now := l.bufferNeeds()
+	err := l.removeBuffer(ctx, now, emptying)
+	isRetried := errors.Is(err, bridge.ErrEmptying) || errors.Is(err, bridge.ErrNotEmpty)
+	if err != nil && now.displaced && !isRetried {
+		return fmt.Errorf("%w: %w", bridge.ErrNotEmpty, err)
+	}
+	return err
+}
+
+// removeBuffer makes one attempt of clean.
+func (l *cleaner) removeBuffer(ctx context.Context, now bufferNeeds, emptying *bridge.Progress) (err error) {
 	if includes(now.successorURIs, l.Upstream.URIs) {
 		return nil
 	}

@@ -99,6 +99,26 @@ func linksOfExchange(s *state.State, vhost, name string) []Link {
 	return p.links
 }
 
+// displacedLinks returns the links that an exchange would have under the policies that its own policy has displaced.
+func displacedLinks(s *state.State, vhost, name string) []Link {
+	p := newPlanner(s, vhost, func(state.NodeIncarnation) bool { return true })
+	if x, ok := s.Exchange(vhost, name); ok && !x.Internal {
+		for _, displaced := range state.CompileExchangePolicies(s.Policies(vhost, false)).Displaced(x) {
+			p.add(Link{Kind: state.KindExchange, VHost: vhost, Name: name}, displaced.Definition)
+		}
+	}
+	return p.links
+}
+
+// KeepsBacklog reports whether the messages that wait at the upstream for an exchange's link still arrive after the link has ended. They do
+// unless somebody has removed the upstream, the exchange, or the exchange's federation. A policy that is only displaced is not removed.
+func (l Link) KeepsBacklog(s *state.State) bool {
+	if _, defined := s.Parameter(l.VHost, parameter.ComponentUpstream, l.Upstream.Name); !defined {
+		return false
+	}
+	return len(linksOfExchange(s, l.VHost, l.Name)) > 0 || len(displacedLinks(s, l.VHost, l.Name)) > 0
+}
+
 func newPlanner(s *state.State, vhost string, includesRunner func(runner state.NodeIncarnation) bool) *planner {
 	p := &planner{state: s, includesRunner: includesRunner, vhost: vhost}
 	for _, x := range s.Parameters(vhost) {

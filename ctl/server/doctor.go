@@ -242,7 +242,7 @@ func (a doctorAdmin) deadLetterCycles(queues []*state.Queue) map[string][][]stri
 	return cycles
 }
 
-// readDefinitionFacts copies the limits, users, policies and parameters that the doctor checks from the metadata into f.
+// readDefinitionFacts copies the limits, users, policies, exchanges and parameters that the doctor checks from the metadata into f.
 func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 	f.ConnectionLimits, f.UserLimits = probe.ConnectionLimits(s), s.AllUserLimits()
 	f.QueueLimits = map[string]doctor.LimitUsage{}
@@ -265,6 +265,7 @@ func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 			f.QueueLimits[v.Name] = doctor.LimitUsage{Count: int64(len(s.VhostQueues(v.Name))), Limit: limit}
 		}
 		f.Policies = slices.Concat(f.Policies, s.Policies(v.Name, false), s.Policies(v.Name, true)) // the users' and the operator policies
+		f.Exchanges = append(f.Exchanges, s.Exchanges(v.Name)...)
 		for _, p := range s.Parameters(v.Name) {
 			if p.Component == parameter.ComponentUpstream || p.Component == parameter.ComponentUpstreamSet {
 				f.Upstreams = append(f.Upstreams, p)

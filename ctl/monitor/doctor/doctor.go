@@ -54,6 +54,7 @@ type Facts struct {
 	// EarlierFigures holds a slightly older measurement of the queues that had dead letters waiting, which shows whether they make progress.
 	EarlierFigures map[uint64]info.Figures
 	Policies       []*state.Policy
+	Exchanges      []*state.Exchange
 	// LetterCycles are, by virtual host, the groups of queues that dead-letter into each other.
 	LetterCycles map[string][][]string
 	// Upstreams are the parameters of federation.
@@ -96,7 +97,7 @@ var Kinds = []string{
 	"queue_limit", "majority_endangered", "mqtt_session_limit", "mqtt_retained_limit",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
 	"processor_throttled", "disk_slow", "link_slow", "clock_wrong",
-	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost", "messages_in_doubt",
+	"zone_majority", "policy_unmet", "policy_displaced", "queues_down", "queues_not_confirming", "messages_lost", "messages_in_doubt",
 	"declarations_refused", "consumers_failing", "dead_letters_dropped", "dead_letters_multiply",
 	"queues_unknown", "sync_stalled",
 	"queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
@@ -147,6 +148,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.checkMQTT()
 	if !f.Limited {
 		e.checkPolicies()
+		e.checkDisplacedPolicies()
 		e.checkShovels()
 		e.links()
 		e.checkUserLimits()

@@ -12,7 +12,7 @@ import { to } from '../lib/view.js';
  */
 
 /** @type {Record<string, string[]>} */
-const screens = { messages_unroutable: ['exchanges'], queues_growing: ['queues'], queues_paused: ['queues'], shovels_failing: ['shovels'], links_failing: ['federation'], policy_unmet: ['policies'], flags_disabled: ['feature-flags'], mixed_versions: ['nodes'] };
+const screens = { messages_unroutable: ['exchanges'], queues_growing: ['queues'], queues_paused: ['queues'], shovels_failing: ['shovels'], links_failing: ['federation'], policy_unmet: ['policies'], policy_displaced: ['policies'], flags_disabled: ['feature-flags'], mixed_versions: ['nodes'] };
 const named = 12;
 // The subjects of these kinds are queues, each with a sentence that has to be seen.
 const explained = [

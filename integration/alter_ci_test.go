@@ -268,7 +268,7 @@ func TestAlterQueuePage(t *testing.T) {
 	}
 	harness.HasAll(t, c.Ctl(1, "why", "jobs"), "was refused 3 times", "alter_queue jobs --set x-max-priority=5 --unset x-message-ttl")
 	harness.HasAll(t, e.shell("warren doctor || true"), "1 client cannot declare its queue")
-	harness.HasAll(t, c.Log(3), "channel closed by the server", "inequivalent arg 'x-message-ttl'")
+	harness.HasAll(t, c.Log(3), "channel closed by the server", "inequivalent arg 'x-message-ttl'", "change the queue with rabbitmqctl alter_queue")
 
 	command, table, _ := strings.Cut(e.take(page, 0), "\n")
 	e.shell(strings.TrimPrefix(command, "$ "), table)

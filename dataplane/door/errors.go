@@ -39,6 +39,8 @@ type Error struct {
 	Cause uint32 // the request that caused it, as its protocol numbers them; 0 if unknown
 	// Kind distinguishes errors that share one code in AMQP 0-9-1, but have different codes in other protocols.
 	Kind ErrorKind
+	// Remedy tells an operator what to do about the error. It goes into the log, and not to the client.
+	Remedy string
 }
 
 // ErrorKind is a finer classification of an Error than its code; see Error.Kind.

@@ -44,6 +44,9 @@ func (l *refusalLog) admit(key string, now time.Time) (skipped int, ok bool) {
 func (c *Client) NoteChannelError(channel uint16, e *Error) {
 	name, reason := c.Info.ClientName(), e.Error()
 	about := []any{logcategory.Channel.Attr(), "client", name, "user", c.Info.User.Name, "vhost", c.Info.VHost, "channel", channel, "reason", reason}
+	if e.Remedy != "" {
+		about = append(about, "remedy", e.Remedy)
+	}
 	if c.LocalUser != nil { // the node's own jobs and the HTTP API report their errors themselves
 		c.Log.Debug("channel closed by the server", about...)
 		return

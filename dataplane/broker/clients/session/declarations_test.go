@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -41,6 +42,23 @@ func TestQueueDeclare(t *testing.T) {
 		r.meta.Fail(func(state.Command) error { return failed })
 		if _, err := c.QueueDeclare(ctx, door.QueueDeclare{Name: "new"}); !errors.Is(err, failed) {
 			t.Errorf("without a leader: %v", err)
+		}
+	})
+}
+
+func TestRefusedDeclarationHasARemedyForTheLog(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		c := newRig(t).client()
+		c.declare("q", nil)
+		for want, d := range map[string]door.QueueDeclare{
+			"change the queue with rabbitmqctl alter_queue": {Name: "q", Durable: true, Arguments: door.Table{"x-max-length": int32(8)}},
+			"alter_queue cannot make the queue admit":       {Name: "q", Durable: true, AutoDelete: true},
+		} {
+			_, err := c.QueueDeclare(context.Background(), d)
+			refusal, _ := door.AsError(err)
+			if !strings.Contains(refusal.Remedy, want) || strings.Contains(refusal.Error(), "alter_queue") {
+				t.Errorf("the client is told %q and the log %q, want %q only in the log", refusal, refusal.Remedy, want)
+			}
 		}
 	})
 }

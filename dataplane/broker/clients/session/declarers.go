@@ -136,11 +136,29 @@ func (s *Service) FormerDeclarers() (out []info.FormerDeclarers) {
 	return out
 }
 
+// refuseDeclaration returns the refusal err of a declaration. If the declaration differs from an existing queue, it counts the refusal, and adds
+// a remedy for the log.
+func (s *Session) refuseDeclaration(d door.QueueDeclare, err error) error {
+	q, exists := s.service.cfg.Routes.Queue(s.info.VHost, d.Name)
+	refused, isForClient := errors.AsType[*door.Error](err)
+	if !exists || !isForClient || refused.Code != door.PreconditionFailed {
+		return err
+	}
+	difference, options := s.service.differenceFrom(q, d)
+	if difference == "" {
+		return err
+	}
+	s.noteRefused(d)
+	explained := *refused
+	explained.Remedy = "correct the client; alter_queue cannot make the queue admit this declaration"
+	if options != nil {
+		explained.Remedy = "correct the client, or change the queue with rabbitmqctl alter_queue, which keeps its messages and admits both declarations"
+	}
+	return &explained
+}
+
 // noteRefused counts a declaration that was refused.
 func (s *Session) noteRefused(d door.QueueDeclare) {
-	if _, exists := s.service.cfg.Routes.Queue(s.info.VHost, d.Name); !exists {
-		return
-	}
 	all, key := &s.service.declarers, refusedClient{s.info.VHost, d.Name, s.info.ClientName()}
 	all.mu.Lock()
 	defer all.mu.Unlock()

@@ -348,8 +348,7 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 			return false, err
 		}
 		if err := c.mayDeclare(d); err != nil {
-			c.sess.noteRefused(d)
-			return false, err
+			return false, c.sess.refuseDeclaration(d, err)
 		}
 	}
 	cmd, err := c.service.QueueCommand(c.vhost, d, c.sess.owner())
@@ -367,7 +366,7 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 		r, err = c.propose(ctx, cmd)
 	}
 	if err != nil {
-		return false, refusal(err)
+		return false, c.sess.refuseDeclaration(d, refusal(err))
 	}
 	c.sess.noteDeclared(r.Queue, cmd)
 	if r.Created {

@@ -156,7 +156,7 @@ func (e *examples) sites() {
 	e.shell(e.take("migrating/by-hand.md", 3))
 	e.lists(e.here, "orders\t2", "list_queues", "name", "messages")
 
-	e.here.Ctl(1, "set_policy", "ha-all", "^", `{"ha-mode":"all"}`) // as after the installation
+	e.here.Ctl(1, "set_policy", "--apply-to", "queues", "ha-all", "^", `{"ha-mode":"all"}`) // as after the installation
 	harness.DeclareQueue(e.t, e.here, 1, "jobs")
 	for _, c := range []*cluster.Cluster{e.here, e.there} {
 		if err := harness.ChannelOf(e.t, harness.Dial(e.t, c.URI(1))).ExchangeDeclare("events", "topic", true, false, false, false, nil); err != nil {

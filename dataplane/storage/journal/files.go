@@ -212,10 +212,13 @@ func (j *Journal) HandOver(id uint32, take func(path string, frames record.Frame
 	return j.detachAndClose(file)
 }
 
-// listWithoutPacks lists a directory without the packs and indexes that share it.
-func listWithoutPacks(fsys vfs.FS, dir string) ([]string, error) {
+// ShelvedSuffix ends the name of a file that has left the journal, and stays in its directory for the sake of removed messages.
+const ShelvedSuffix = ".messages"
+
+// listOwnFiles lists a directory without the packs, indexes and shelved files that share it.
+func listOwnFiles(fsys vfs.FS, dir string) ([]string, error) {
 	names, err := fsys.ReadDir(dir)
-	return slices.DeleteFunc(names, pack.IsPackFile), err
+	return slices.DeleteFunc(names, func(name string) bool { return pack.IsPackFile(name) || filepath.Ext(name) == ShelvedSuffix }), err
 }
 
 // A file system that frees 64 MiB at once delays every sync meanwhile, by up to a tenth of a second on ext4 with discard. So a file is

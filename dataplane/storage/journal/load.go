@@ -73,7 +73,7 @@ func (j *Journal) PossiblyTruncatedFiles() []uint32 { return j.maybeTruncated }
 
 // openFiles opens the journal files in the directory, oldest first, and deletes what is left of dropped files and unfinished lanes.
 func (j *Journal) openFiles() error {
-	names, err := listWithoutPacks(j.o.FS, j.o.Dir)
+	names, err := listOwnFiles(j.o.FS, j.o.Dir)
 	if err != nil {
 		return fmt.Errorf("list the journal: %w", err)
 	}

@@ -38,7 +38,7 @@ func (j *Journal) readDigests() (map[uint32]*digests, error) {
 	if j.o.Digests == "" {
 		return all, nil
 	}
-	names, err := listWithoutPacks(j.o.FS, j.o.Digests)
+	names, err := listOwnFiles(j.o.FS, j.o.Digests)
 	if err != nil {
 		return nil, fmt.Errorf("list the journal's digests: %w", err)
 	}
@@ -289,7 +289,7 @@ func FindOwner(fsys vfs.FS, dir, digests string, said Ownership) (Ownership, err
 	}
 	found := said.Owner
 	for _, d := range []string{dir, digests} {
-		names, err := listWithoutPacks(fsys, d)
+		names, err := listOwnFiles(fsys, d)
 		if err != nil {
 			return said, fmt.Errorf("list the journal: %w", err)
 		}

@@ -223,13 +223,7 @@ func (s *Shelf) Recovered(queues []backingqueue.ID, holds func(queue backingqueu
 	}
 	s.ahead.found = nil
 	for _, f := range s.files {
-		switch live := s.o.OpenLive(f.key) != nil; {
-		case live && f.isShelved(): // A crash has left both names of a renamed file. The content belongs to the store.
-			_ = s.o.FS.Remove(s.pathOf(f.key, f.suffix))
-			f.suffix = ""
-			s.resize(f, 0)
-		case !live && f.size == 0:
-			f.lost = true
-		}
+		// A crash between the giving up of a file and the recording of its gap leaves notes without messages.
+		f.lost = f.lost || (f.size == 0 && s.o.OpenLive(f.key) == nil)
 	}
 }

@@ -15,7 +15,7 @@
 // # On disk
 //
 //	KEY.notes     the notes of a file
-//	KEY.messages  a shelved journal file or pack, unchanged
+//	KEY.messages  a shelved journal file or pack, unchanged, and still in the journal's directory
 //	KEY.gathered  a gathering file, with the framing of a pack
 //	AHEAD.0, .1   the notes that had to be durable before their removals (ahead.go)
 //	REPLAYED      the messages that were replayed (replayed.go)

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"errors"
+	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -12,13 +13,14 @@ import (
 
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/journal"
 	"warren/dataplane/storage/record"
 )
 
 // These suffixes follow the key in the names of a file's parts.
 const (
 	notesSuffix    = ".notes"
-	shelvedSuffix  = ".messages"
+	shelvedSuffix  = journal.ShelvedSuffix
 	gatheredSuffix = ".gathered"
 )
 
@@ -132,7 +134,11 @@ func compareForGivingUp(a, b *file) int {
 }
 
 func (s *Shelf) pathOf(key record.Key, suffix string) string {
-	return path.Join(s.o.Dir, hex.EncodeToString(key[:])+suffix)
+	dir := s.o.Dir
+	if suffix == shelvedSuffix {
+		dir = s.o.StoreDir
+	}
+	return path.Join(dir, hex.EncodeToString(key[:])+suffix)
 }
 
 // fileOf returns the file with a key, which it adds if necessary. The caller holds s.mu.
@@ -163,11 +169,15 @@ func (s *Shelf) resize(f *file, size int64) {
 	f.size = size
 }
 
-// list finds the files at a start. Their notes are read later, so that they do not delay the start.
-func (s *Shelf) list(names []string) {
+// list finds the files in a directory at a start. Their notes are read later, so that they do not delay the start.
+func (s *Shelf) list(dir string) {
+	names, err := s.o.FS.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.o.Log.Warn("cannot list the removed messages", "dir", dir, "error", err)
+	}
 	for _, name := range names {
-		if path.Ext(name) == ".dropped" { // a crash has interrupted Options.Discard
-			_ = s.o.FS.Remove(path.Join(s.o.Dir, name))
+		if dir == s.o.Dir && path.Ext(name) == ".dropped" { // a crash has interrupted Options.Discard
+			_ = s.o.FS.Remove(path.Join(dir, name))
 		}
 		base, suffix, _ := strings.Cut(name, ".")
 		key, err := hex.DecodeString(base)
@@ -238,8 +248,8 @@ func (s *Shelf) Wants(key record.Key) bool {
 	return s.files[key] != nil
 }
 
-// Take is offered a file that the store would delete, and reports whether it has shelved the file. hasRoom is false if the disk needs the
-// space.
+// Take is offered a file in Options.StoreDir that the store would delete, and reports whether it has shelved the file. hasRoom is false if
+// the disk needs the space. Until the caller syncs that directory, a crash may undo the renaming, and the store then offers the file again.
 func (s *Shelf) Take(name string, key record.Key, size int64, hasRoom bool) (taken bool) {
 	s.mu.Lock()
 	f := s.files[key]
@@ -250,9 +260,6 @@ func (s *Shelf) Take(name string, key record.Key, size int64, hasRoom bool) (tak
 	f.shelving, taken = true, hasRoom && !f.lost
 	s.mu.Unlock()
 	taken = taken && s.o.FS.Rename(name, s.pathOf(key, shelvedSuffix)) == nil
-	if taken {
-		_ = s.o.FS.SyncDir(s.o.Dir) // if a crash loses the file, the next start finds notes without messages
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f.shelving, f.lost = false, f.lost || !taken

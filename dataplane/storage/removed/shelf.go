@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"path"
 	"sync"
@@ -21,7 +20,10 @@ import (
 type Options struct {
 	FS  vfs.FS
 	Dir string // created by Start
-	Log *slog.Logger
+	// StoreDir has the store's files. They stay there when they are shelved, because only a renaming within one directory is sure to leave a
+	// file with a name after a power failure.
+	StoreDir string
+	Log      *slog.Logger
 	// FileSize is the size, in bytes, at which a new gathering file begins.
 	FileSize int64
 	// FlushJournal waits until all removals so far are durable.
@@ -98,12 +100,9 @@ func Open(o Options) *Shelf {
 		replayed:  replayed{log: recordLog{fs: o.FS, path: path.Join(o.Dir, "REPLAYED")}},
 	}
 	s.ahead.next.MissingFrom, s.ahead.lagging = Forever, never
-	names, err := o.FS.ReadDir(o.Dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		o.Log.Warn("cannot list the removed messages", "dir", o.Dir, "error", err)
-	}
 	s.readState()
-	s.list(names)
+	s.list(o.Dir)
+	s.list(o.StoreDir)
 	s.readAhead()
 	for _, f := range s.files {
 		f.mayBeTorn = s.ahead.crashed

@@ -31,7 +31,9 @@ func (s *Store) KeepRemoved(settings removed.Settings, now clock.Even) {
 
 func (s *Store) openShelf() {
 	s.shelf = removed.Open(removed.Options{
-		FS: s.fs, Dir: s.dir("removed"), Log: s.log, FileSize: s.o.JournalFileSize, OpenLive: s.openByKey, LiveKeys: s.liveKeys,
+		FS: s.fs, Dir: s.dir("removed"), StoreDir: s.dir("journal"), Log: s.log, FileSize: s.o.JournalFileSize,
+		OpenLive:     s.openByKey,
+		LiveKeys:     s.liveKeys,
 		MakeRoom:     s.MakeRoom,
 		FlushJournal: func() error { return s.j.Flush() },
 		Discard:      func(path string, size int64, hurry bool) error { return s.j.Discard(path, size, hurry) },

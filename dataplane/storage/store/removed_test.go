@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/journal"
 	"warren/dataplane/storage/removed"
 	"warren/metadata/base/clock"
 	"warren/metadata/base/must"
@@ -172,9 +173,22 @@ func (r *shelfRig) knows(id backingqueue.ID, cause backingqueue.Cause, at clock.
 	return known
 }
 
+// shelfFiles returns the paths of all files of the shelf.
+func (r *shelfRig) shelfFiles() (paths []string) {
+	for _, name := range r.files("data/removed") {
+		paths = append(paths, "data/removed/"+name)
+	}
+	for _, name := range r.files("data/journal") {
+		if strings.Contains(name, journal.ShelvedSuffix) {
+			paths = append(paths, "data/journal/"+name)
+		}
+	}
+	return paths
+}
+
 func (r *shelfRig) shelfHas(text string) bool {
-	return slices.ContainsFunc(r.files("data/removed"), func(name string) bool {
-		content, err := vfs.ReadFile(r.fs, "data/removed/"+name)
+	return slices.ContainsFunc(r.shelfFiles(), func(path string) bool {
+		content, err := vfs.ReadFile(r.fs, path)
 		return err == nil && bytes.Contains(content, []byte(text))
 	})
 }
@@ -205,7 +219,7 @@ func TestRemovedMessagesOutlastTheirFilesAndRestarts(t *testing.T) {
 		r.wantFound("after the keeping time", 1, 1, 0)
 		time.Sleep(2 * time.Minute)
 		if u := r.s.Removed().Usage(); u != (removed.Usage{}) || r.shelfHas("<001/") {
-			t.Errorf("after the keeping time, the shelf has %+v in %v", u, r.files("data/removed"))
+			t.Errorf("after the keeping time, the shelf has %+v in %v", u, r.shelfFiles())
 		}
 	})
 }
@@ -266,6 +280,32 @@ func TestPurgeSurvivesAPowerFailureAndOtherRemovalsBecomeUnknown(t *testing.T) {
 			if n := len(r.found(2, backingqueue.AnyCause)); n < 300 && r.knows(2, backingqueue.Expired, at) {
 				t.Errorf("seed %d: the node has %d of 300 expired messages, and vouches for the time", seed, n)
 			}
+		})
+	}
+}
+
+func TestPurgeSurvivesAPowerFailureWhileItsFileIsShelved(t *testing.T) {
+	for seed := range uint64(12) {
+		withShelf(t, 200<<20, func(r *shelfRig) {
+			r.publish(600, 1)
+			r.traffic(int(seed%2) * 4) // turns the journal files into packs
+			var renamed atomic.Bool
+			r.fs.Fault(func(op memfs.Op) error {
+				if op.Kind == memfs.OpSyncDir && renamed.Load() {
+					return unix.EIO
+				}
+				renamed.Store(renamed.Load() || op.Kind == memfs.OpRename)
+				return nil
+			})
+			r.remove(1, backingqueue.Purged)
+			time.Sleep(3 * time.Second)
+			if r.s.Removed().Bytes() == 0 {
+				t.Fatalf("seed %d: no file is shelved", seed)
+			}
+			r.powerFailure(seed)
+			r.queue(1)
+			r.traffic(2)
+			r.wantFound("after the power failure", 1, 1, 600)
 		})
 	}
 }
@@ -396,7 +436,7 @@ func TestFailureOfTheShelfDoesNotEndTheStore(t *testing.T) {
 	withShelf(t, 200<<20, func(r *shelfRig) {
 		r.publish(600, 1)
 		r.fs.Fault(func(op memfs.Op) error {
-			if strings.Contains(op.Path, "/removed") {
+			if strings.Contains(op.Path, "/removed") || strings.Contains(op.Path, journal.ShelvedSuffix) {
 				return unix.EIO
 			}
 			return nil

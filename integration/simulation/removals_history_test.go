@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/broker/config"
 	"warren/dataplane/queue/selection"
 	"warren/dataplane/storage/backingqueue"
+	storejournal "warren/dataplane/storage/journal"
 	"warren/metadata/base/clock"
 )
 
@@ -109,6 +110,8 @@ func (h *removalHistory) episode(name string) {
 	h.awaitCopies(q)
 
 	h.client = oneOf(h.rng, h.c.Nodes...)
+	// A verdict that was under way at the mending still ends the node's incarnation, and with it the client's connections.
+	h.c.Eventually(mending, "the client's node has rejoined", func() bool { return h.client.fitSince(time.Now().Add(-2 * time.Second)) })
 	h.sendBallast(h.rng.IntN(60))
 	if h.rng.IntN(10) == 0 {
 		h.fillDisks()
@@ -275,7 +278,8 @@ func (h *removalHistory) checkLater(q *removingQueue) {
 		h.c.Eventually(time.Minute, "forgotten messages leave the shelf", func() bool {
 			return !slices.ContainsFunc(below(n.disk.mem, dataDir), func(path string) bool {
 				content, _ := vfs.ReadFile(n.disk.mem, path)
-				return strings.Contains(path, "/removed/") && bytes.Contains(content, []byte(q.found[0]))
+				onShelf := strings.Contains(path, "/removed/") || strings.Contains(path, storejournal.ShelvedSuffix)
+				return onShelf && bytes.Contains(content, []byte(q.found[0]))
 			})
 		})
 	}

@@ -96,8 +96,8 @@ type Assignment struct {
 	// Predecessor is the master before the promotion of LastLossEpoch. It is zero if this node does not know that master.
 	Predecessor Predecessor
 	// ReportsFollowing says that the metadata await a state.ReportFollowing for the present promotion. With MayWithdraw, they take the
-	// promotion back if the copy was not following.
-	ReportsFollowing, MayWithdraw bool
+	// promotion back if the copy was not following. With Provisional, the copy may act only once that report or MasterActing is committed.
+	ReportsFollowing, MayWithdraw, Provisional bool
 	// Holders are the nodes of the holders. ReleasesHolders says that the metadata accept state.ReleaseHolder.
 	Holders         []string
 	ReleasesHolders bool

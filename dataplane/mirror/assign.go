@@ -174,7 +174,7 @@ func (r *Replica) updateRole(prev Assignment) {
 	}
 	switch {
 	case r.role == Idle || r.role == Mirror:
-		r.role, r.namedAsMirror = Promoting, r.role == Mirror
+		r.role = Promoting
 	case r.role != Promoting && r.assignment.Epoch > r.term.Epoch:
 		if r.role == Master {
 			r.env.Resigned(Suspended)

@@ -8,7 +8,7 @@ import "warren/metadata/state"
 // mustWithdraw reports whether this copy was named master before it got its baseline, and the queue can wait for a complete copy instead.
 // Such a copy would deliver messages again that were acknowledged in its absence.
 func (r *Replica) mustWithdraw() bool {
-	return r.assignment.MayWithdraw && r.namedAsMirror && !r.copyState.IsFollowing()
+	return r.assignment.MayWithdraw && !r.copyState.IsFollowing()
 }
 
 // hasEveryConfirmedPosition reports, at a promotion with loss, whether the old master can have confirmed no position beyond the end of

@@ -31,7 +31,7 @@ const (
 	leasesLeft
 	// contentLacking means that this copy knows that it is incomplete, although the metadata count it as synchronised.
 	contentLacking
-	// uncommitted means that the copy was named after the queue was down, and MasterActing is not committed.
+	// uncommitted means that the copy was named after the queue was down, or provisionally, and has not committed that it will act.
 	uncommitted
 )
 
@@ -55,7 +55,7 @@ func (r *Replica) obstacle() obstacle {
 		return leasesLeft
 	case !r.isLossyPromotion() && (!r.Synchronised() || r.missedLoss()): // missedLoss: a loss was counted in an epoch that this copy does not know
 		return contentLacking
-	case r.assignment.Recovering:
+	case r.assignment.Recovering || r.assignment.Provisional:
 		return uncommitted
 	}
 	return none
@@ -86,8 +86,8 @@ func (r *Replica) WaitReason() string {
 }
 
 // tryBeginActing makes a promoted copy the acting master if nothing stands in the way. A copy that lacks content tells the metadata so,
-// unless no better copy exists and it can count its damage as lost. A copy that continues a queue which was down proposes
-// MasterActing first.
+// unless no better copy exists and it can count its damage as lost. A copy that continues a queue which was down, or whose promotion is
+// provisional, first has the metadata record that it will act.
 func (r *Replica) tryBeginActing() error {
 	// The store may have lost messages that the queue's host has not yet reported through DiskDamaged. The damage is noted now, so that
 	// obstacle does not take this copy for complete.
@@ -109,7 +109,9 @@ func (r *Replica) tryBeginActing() error {
 		}
 		r.proposeSelfUnsynchronised("named master, but its content does not match the metadata")
 	case uncommitted:
-		if !r.masterActingProposed {
+		if r.assignment.Provisional && r.hasEveryConfirmedPosition() {
+			r.reportFollowing(true)
+		} else if !r.masterActingProposed {
 			r.masterActingProposed = true
 			r.env.Propose(&state.MasterActing{
 				Queue: uint64(r.cfg.Queue), Epoch: r.assignment.Epoch, Node: r.self.Node, Incarnation: r.self.Incarnation,
@@ -152,7 +154,6 @@ func (r *Replica) beginActing() error {
 	damaged, lostBefore := r.q.Lost(), r.meta.lost.messages
 	loss := shortfall{messages: r.meta.lost.countNotYetLost(damaged)}
 	missing := damaged
-	r.namedAsMirror = false
 	if lossy {
 		if r.hasEveryConfirmedPosition() {
 			r.reportFollowing(true)

@@ -39,6 +39,7 @@ func TestObstacle(t *testing.T) {
 		{"it is damaged, and the loss is counted", func(r *Replica) { r.copyState.MarkForeign(); r.assignment.LastLossEpoch = 3 }, none},
 		{"it is damaged, and the record knows", func(r *Replica) { r.copyState.MarkForeign(); r.assignment.Synchronised[0] = false }, none},
 		{"the queue was down", func(r *Replica) { r.assignment.Recovering = true }, uncommitted},
+		{"the promotion is provisional", func(r *Replica) { r.assignment.Provisional = true }, uncommitted},
 		{"grants before content", func(r *Replica) { r.copyState.MarkForeign(); r.grants = 4 }, leasesLeft},
 	} {
 		r := &Replica{

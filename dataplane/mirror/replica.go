@@ -55,7 +55,6 @@ type Replica struct {
 	unsyncProposed       bool   // MirrorUnsynchronised is proposed and not committed
 	masterActingProposed bool   // MasterActing is proposed and not committed
 	followingReported    bool   // ReportFollowing is proposed for this epoch
-	namedAsMirror        bool   // the record has named this copy master while it was a mirror, and it has not acted yet
 
 	arrivals      arrivals
 	backlog       unwrittenBacklog

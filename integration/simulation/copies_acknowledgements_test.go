@@ -64,7 +64,7 @@ func (h *copyHistory) ringIsSound(queue string) bool {
 }
 
 // judgeRepeat checks that a delivered message has not been acknowledged before.
-func (h *copyHistory) judgeRepeat(queue string, d *rabbit.Delivery) {
+func (h *copyHistory) judgeRepeat(d *rabbit.Delivery) {
 	m := h.messages[nameIn(d.Body)]
 	a := m.acknowledged
 	m.acknowledged = nil
@@ -76,7 +76,6 @@ func (h *copyHistory) judgeRepeat(queue string, d *rabbit.Delivery) {
 	case orphanedAck.allows(a.orphaned):
 	case unsoundDisk.allows(m.number <= h.excusedUpTo[unsoundDisk]):
 	case forcedPromotion.allows(m.number <= h.excusedUpTo[forcedPromotion]):
-	case interruptedPromotion.allows(h.c.witness.promotionsOf(queue).interrupted):
 	default:
 		h.c.t.Errorf("an acknowledged message is delivered again\n%s was acknowledged through %s at %s",
 			nameIn(d.Body), a.through.Name(), h.c.age(a.sent))

@@ -222,7 +222,7 @@ func (h *copyHistory) consume(queue string, most int) (taken []rabbit.Delivery) 
 				break
 			}
 			h.deliver(queue, &d, asked)
-			h.judgeRepeat(queue, &d)
+			h.judgeRepeat(&d)
 			taken, names = append(taken, d), append(names, nameIn(d.Body))
 			if err := d.Ack(false); err != nil {
 				return err

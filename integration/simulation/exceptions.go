@@ -82,9 +82,6 @@ var (
 	forcedPromotion = except("forcedPromotion",
 		"an acknowledged message comes again after an operator's promotion",
 		"design/recovery.md", "An operator has promoted a stale copy.")
-	interruptedPromotion = except("interruptedPromotion",
-		"a held or settled message comes again after the node of a promoted copy has gone, too, before the copy had reported",
-		"design/recovery.md", "A second failure has hit a stale copy that was named master, before that copy could withdraw.")
 	lossOnDisk = except("lossOnDisk",
 		"a queue goes on reporting a loss after a disk has lost data",
 		"design/recovery.md", "A loss stays reported if a disk has lost data")

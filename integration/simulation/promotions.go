@@ -8,9 +8,6 @@ import (
 // promotion, after which no acknowledged message returns and no loss stays reported, from the cases that exceptions.go lets pass.
 type promotions struct {
 	epoch uint64 // of the last promotion
-	// interrupted says that the node of a promoted copy has gone before the copy had reported whether it was following. A stale copy may
-	// then have had no chance to withdraw.
-	interrupted bool
 	// repeated says that a copy was promoted while the queue still had the holders of an earlier promotion.
 	repeated bool
 }
@@ -22,11 +19,6 @@ func (p *promotions) observeQueue(old, now *state.Queue) {
 	}
 	p.epoch = now.Epoch
 	p.repeated = p.repeated || len(holdersOf(old)) > 0
-}
-
-// observeNode takes the change of a node's record. q is the queue's record before that change.
-func (p *promotions) observeNode(node string, q *state.Queue) {
-	p.interrupted = p.interrupted || masterOf(q) == node && q.AwaitsFollowingReport()
 }
 
 // holdersOf returns the nodes whose copies may hold messages that the queue lacks.

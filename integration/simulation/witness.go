@@ -54,13 +54,6 @@ func (w *witness) observe(index uint64, changes []state.Change) {
 		w.records, w.running = map[string]queueRecord{}, map[string]time.Time{}
 		w.deleted, w.promotions = map[uint64][]*state.Queue{}, map[string]*promotions{}
 	}
-	for _, c := range changes { // before the records of the queues change in the same entry
-		if c.OldNode != nil {
-			for name, record := range w.records {
-				w.promotions[name].observeNode(c.OldNode.Name, record.queue)
-			}
-		}
-	}
 	for _, c := range changes {
 		if c.Queue == nil && c.OldQueue != nil && c.OldQueue.CanBeUndeleted() {
 			w.deleted[c.OldQueue.ID] = append(w.deleted[c.OldQueue.ID], c.OldQueue)
@@ -181,7 +174,7 @@ func (w *witness) regains(queue string) bool {
 
 // reverts says whether a queue may have continued from a stale copy, which does not know what consumers hold or have settled.
 func (w *witness) reverts(queue string, disksLoseData bool) bool {
-	return w.regains(queue) && (unsoundDisk.allows(disksLoseData) || interruptedPromotion.allows(w.promotions[queue].interrupted))
+	return w.regains(queue) && unsoundDisk.allows(disksLoseData)
 }
 
 // doubtsOnlyStreams says whether there are messages in doubt, and all of them belong to streams.

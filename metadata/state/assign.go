@@ -158,7 +158,8 @@ func (s *State) noteMembers(index uint64, q, was *Queue) {
 		}
 		before, _ := was.Member(m.Node)
 		m.AutoSync = m.AutoSync || m.Synchronised || before.Synchronised
-		if m.State == MemberUp {
+		// A master whose promotion is taken back may have received nothing while it was in the view, so the age of its content is unknown.
+		if m.State == MemberUp || (m.Node == was.Master && was.MayWithdrawPromotion()) {
 			m.LeftIndex = 0
 		} else if before.State == MemberUp {
 			m.LeftIndex = index

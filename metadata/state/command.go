@@ -174,8 +174,8 @@ type RecoverQueue struct {
 	NoPowerLoss bool `msgpack:"p,omitempty"`
 }
 
-// MasterActing says that a master named by RecoverQueue is about to act: from now on only its own copy counts, and
-// LastSynchronised is forgotten. It must be committed before that master takes its first operation. MirrorReady implies it.
+// MasterActing says that a master named by RecoverQueue, or provisionally (lossy.go), is about to act: from now on only its own copy counts,
+// and LastSynchronised is forgotten. It must be committed before that master takes its first operation. MirrorReady implies it.
 type MasterActing struct {
 	Queue       uint64 `msgpack:"q"`
 	Epoch       uint64 `msgpack:"e"`

@@ -6,6 +6,9 @@ import "slices"
 // was applying the master's operations. The promoted copy reports that afterwards (docs/design/recovery.md, A promotion with loss):
 //   - If it was following, it knows the position of every confirmed message, so the old master's further messages were never confirmed.
 //   - If it was not, its content is as old as that of a member that has not joined, and the promotion is taken back.
+//
+// Until the copy's answer is committed, the promotion is provisional and the copy does not act. So the promotion can also be taken back if
+// the copy fails without an answer.
 
 // numReportFollowing is the number of ReportFollowing; see command.go.
 const numReportFollowing = 259
@@ -58,9 +61,14 @@ func (q *Queue) AwaitsFollowingReport() bool {
 	return q.Status == QueueRunning && q.LastLossEpoch == q.Epoch && q.LossyPromotion != nil && !q.LossyPromotion.Followed
 }
 
+// IsPromotionProvisional reports whether the present master must not act before it has committed ReportFollowing or MasterActing.
+func (q *Queue) IsPromotionProvisional() bool {
+	return q.AwaitsFollowingReport() && q.PromotionUndo != nil
+}
+
 // MayWithdrawPromotion reports whether the present master may withdraw, because the queue can wait for the master before.
 func (q *Queue) MayWithdrawPromotion() bool {
-	return q.AwaitsFollowingReport() && q.PromotionUndo != nil && q.member(q.LossyPromotion.Predecessor) != nil
+	return q.IsPromotionProvisional() && q.member(q.LossyPromotion.Predecessor) != nil
 }
 
 // promoteWithLoss makes an unsynchronised member master. The other members may have confirmed messages that it lacks, and become holders.
@@ -73,10 +81,9 @@ func (s *State) promoteWithLoss(q *Queue, node string) {
 }
 
 // allowWithdrawal keeps what is needed to take back a promotion with loss that has just followed the failure of a master. was is the
-// record before that failure. A transient queue has no copy to wait for, and neither has a queue whose failed master may never have
-// acted.
+// record before that failure. A transient queue has no copy to wait for, and neither has a queue whose failed master has never acted.
 func (q *Queue) allowWithdrawal(was *Queue) {
-	if !q.AwaitsFollowingReport() || !q.Durable || was.MayWithdrawPromotion() {
+	if !q.AwaitsFollowingReport() || !q.Durable || was.IsPromotionProvisional() {
 		return
 	}
 	undo := &PromotionUndo{Vouchers: slices.Clone(was.vouching()), LateCopies: was.LateCopies, Earlier: was.LossyPromotion, Members: was.Members}
@@ -101,7 +108,9 @@ func (s *State) reportFollowing(index uint64, c *ReportFollowing) Result {
 		q.LossyPromotion = new(*q.LossyPromotion)
 		q.LossyPromotion.Followed, q.PromotionUndo = true, nil
 	case !c.Following && q.Master == c.Node && q.MayWithdrawPromotion():
+		m.State = MemberJoining
 		s.withdrawPromotion(q, m)
+		s.assign(q)
 	case !c.Following && slices.Contains(q.Fallbacks, c.Node):
 		q.Fallbacks = slices.DeleteFunc(slices.Clone(q.Fallbacks), func(node string) bool { return node == c.Node })
 	default:
@@ -111,11 +120,10 @@ func (s *State) reportFollowing(index uint64, c *ReportFollowing) Result {
 	return r
 }
 
-// withdrawPromotion takes the named master m out of the view, and chooses a successor as if m had never joined.
+// withdrawPromotion chooses a successor for the named master m as if m had never joined. The caller has taken m out of the view.
 func (s *State) withdrawPromotion(q *Queue, m *Member) {
 	promotion, undo := q.LossyPromotion, q.PromotionUndo
-	q.PromotionUndo = nil
-	m.State, m.Synchronised = MemberJoining, false
+	q.PromotionUndo, m.Synchronised = nil, false
 	m.Holder = q.KeepsHolders() // the promotion has cleared the mark, which the copy may have had from an earlier loss
 	if i := slices.IndexFunc(undo.Members, func(before Member) bool { return before.Node == m.Node }); i >= 0 {
 		m.Temporary, m.Leaving = undo.Members[i].Temporary, undo.Members[i].Leaving
@@ -127,5 +135,4 @@ func (s *State) withdrawPromotion(q *Queue, m *Member) {
 		q.PromotionUndo = undo
 	}
 	s.forgetFormerVouchers(q)
-	s.assign(q)
 }

@@ -61,7 +61,8 @@ func TestOnlyAReportOfFollowingClosesTheGapOfItsOwnPromotion(t *testing.T) {
 			t.Errorf("%s, the last gap is in epoch %d, want %d", when, got, want)
 		}
 	}
-	wantGap("before the report", 2)
+	m.ok(&MasterActing{Queue: id, Epoch: 2, Node: "b", Incarnation: 1})
+	wantGap("without a report", 2)
 	m.up8("a", 2)
 	m.ready(id, "a")
 	m.down(ReasonFailure, "b")
@@ -98,12 +99,54 @@ func TestPromotionIsRecordedOnlyWithItsFeatureFlag(t *testing.T) {
 	}
 }
 
-func TestNoWithdrawalForAMasterThatMayNeverHaveActed(t *testing.T) {
+func TestPromotionIsTakenBackIfItsCopyFailsBeforeItHasAnswered(t *testing.T) {
+	for name, fail := range map[string]func(m *machine, id uint64){
+		"its node": func(m *machine, _ uint64) { m.down(ReasonFailure, "b") },
+		"the copy": func(m *machine, id uint64) {
+			b, _ := m.queue(id).Member("b")
+			m.ok(&MirrorUnsynchronised{Queue: id, Node: "b", Incarnation: 1, JoinIndex: b.JoinIndex})
+		},
+	} {
+		m := newMachine8(t, "a", "b", "c")
+		id := unsynchronisedMirror(m, `{"ha-mode":"all"}`)
+		m.down(ReasonFailure, "a")
+		fail(m, id)
+		m.ok(&ReportFollowing{Queue: id, Epoch: 3, Node: "c", Incarnation: 1})
+		if q := m.queue(id); q.Status != QueueDown || !q.Vouches("a") || q.Vouches("b") || q.LastLossEpoch != 0 {
+			t.Errorf("after %s has failed, the queue is %s", name, show(q))
+		}
+	}
+}
+
+func TestPromotionIsFinalOnceItsCopyWillAct(t *testing.T) {
+	for _, answer := range []func(id uint64) Command{
+		func(id uint64) Command { return &MasterActing{Queue: id, Epoch: 2, Node: "b", Incarnation: 1} },
+		func(id uint64) Command {
+			return &ReportFollowing{Queue: id, Epoch: 2, Node: "b", Incarnation: 1, Following: true}
+		},
+	} {
+		m, id := afterLoss(t)
+		m.ok(answer(id))
+		m.refused(&ReportFollowing{Queue: id, Epoch: 2, Node: "b", Incarnation: 1}, ErrStale)
+		m.down(ReasonFailure, "b")
+		m.expect(id, "down b e2: a/ b/ last:b loss:2")
+	}
+}
+
+// Node b was following, but has died before it stored its epoch. Node c has left the view later, with an older content.
+func TestCopyThatHasWithdrawnIsTheLastChoiceForAContinuationWithLoss(t *testing.T) {
 	m := newMachine8(t, "a", "b", "c")
 	id := unsynchronisedMirror(m, `{"ha-mode":"all"}`)
 	m.down(ReasonFailure, "a")
+	m.ok(&ReportFollowing{Queue: id, Epoch: 2, Node: "b", Incarnation: 1, Following: true})
 	m.down(ReasonFailure, "b")
-	m.refused(&ReportFollowing{Queue: id, Epoch: 3, Node: "c", Incarnation: 1}, ErrStale)
+	m.ok(&ReportFollowing{Queue: id, Epoch: 3, Node: "c", Incarnation: 1})
+	m.up8("b", 2)
+	b, _ := m.queue(id).Member("b")
+	m.ok(&MirrorUnsynchronised{Queue: id, Node: "b", Incarnation: 2, JoinIndex: b.JoinIndex, Written: true})
+	if q := m.queue(id); q.Status != QueueRunning || q.Master != "b" {
+		t.Errorf("the queue is %s", show(q))
+	}
 }
 
 func TestStandInThatWithdrawsIsAStandInAgain(t *testing.T) {

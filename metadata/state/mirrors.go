@@ -106,6 +106,10 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 		return staleForQueue(q, "%s has the last synchronised copy", c.Node)
 	case c.Node == q.Master && c.UnlessLast && len(q.LastSynchronised) > 0:
 		q.takeDown() // the revived master has not acted yet, so it will report again as a member of LastSynchronised
+	case c.Node == q.Master && q.MayWithdrawPromotion():
+		m.State = MemberJoining
+		s.withdrawPromotion(q, m)
+		s.assign(q)
 	case c.Node == q.Master:
 		s.rechooseMaster(q, m)
 	default:
@@ -189,7 +193,7 @@ func (s *State) promoteMirror(index uint64, c *PromoteMirror) Result {
 	return r
 }
 
-// masterActing clears LastSynchronised, because the other copies become outdated once the revived master takes an operation.
+// masterActing clears LastSynchronised and PromotionUndo, because the other copies become outdated once the new master takes an operation.
 func (s *State) masterActing(index uint64, c *MasterActing) Result {
 	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
@@ -199,10 +203,10 @@ func (s *State) masterActing(index uint64, c *MasterActing) Result {
 	if !running || q.Epoch != c.Epoch || m.Node != c.Node || m.Incarnation != c.Incarnation {
 		return staleForQueue(q, "%s/%d is not its master in epoch %d", c.Node, c.Incarnation, c.Epoch)
 	}
-	if len(q.LastSynchronised) == 0 {
+	if len(q.LastSynchronised) == 0 && q.PromotionUndo == nil {
 		return r
 	}
-	q.LastSynchronised = nil
+	q.LastSynchronised, q.PromotionUndo = nil, nil
 	if s.assignsWhenMasterActs() {
 		s.assign(q) // surplus copies may go now
 		s.publish(index, q)

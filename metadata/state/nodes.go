@@ -131,7 +131,9 @@ func (s *State) applyNodesDownToQueue(index uint64, was *Queue, down []DownNode)
 		kept = append(kept, m)
 	}
 	q.Members = kept
-	if masterGone != nil {
+	if masterGone != nil && q.MayWithdrawPromotion() {
+		s.withdrawPromotion(q, q.member(q.Master))
+	} else if masterGone != nil {
 		// always says that an unsynchronised mirror may be promoted, with a loss. Even then, the promotion is deferred if the node of a
 		// complete copy is up, or still answers.
 		always := q.allowsUnsyncedPromotion(masterGone.Reason) && !s.awaitsFailedMaster(q, masterGone.Reason)

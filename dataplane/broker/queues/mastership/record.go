@@ -48,7 +48,8 @@ func Assignment(q *state.Queue) mirror.Assignment {
 	a := mirror.Assignment{
 		Mirrored: q.HasRing(), Status: mirror.Running, Epoch: q.Epoch, LastLossEpoch: q.LastLossEpoch, Purge: q.Purge,
 		LastGapEpoch: q.LastGapEpoch(), ReportsFollowing: q.AwaitsFollowingReport(), MayWithdraw: q.MayWithdrawPromotion(), Holders: q.Holders(),
-		Durable: q.Durable, StoreAll: q.PersistsTransient(), ConfirmConsumed: q.ConfirmsConsumed(), Keep: Keep(q),
+		Provisional: q.IsPromotionProvisional(),
+		Durable:     q.Durable, StoreAll: q.PersistsTransient(), ConfirmConsumed: q.ConfirmsConsumed(), Keep: Keep(q),
 		// LastSynchronised is set when the queue goes down, and kept until the revived master acts. So a running queue that has it is still
 		// recovering.
 		Recovering: len(q.LastSynchronised) > 0, View: gm.View{Version: q.ViewVersion},

@@ -148,6 +148,10 @@ func (c *checker) queue(d admin.Definition) error {
 			"nothing: such an exchange declares it for itself")
 		return nil
 	}
+	if !named && q.Type != "" && t == state.Classic {
+		// The exported queue is older than the default type. Without the argument, it still admits the clients that name no type.
+		delete(declaration.Arguments, state.ArgQueueType)
+	}
 	// The seed for the command's random choices follows from the queue's name, so every check of the entry uses the same seed.
 	seed := fnv.New64a()
 	_, _ = seed.Write([]byte(o.String())) // it never fails

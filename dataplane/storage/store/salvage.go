@@ -79,10 +79,11 @@ type asideNote struct {
 
 // asideProgress is the content of a set's PROGRESS file. It says that all messages up to the position Last have been published again.
 type asideProgress struct {
-	Version  int    `json:"version"`
-	Last     uint64 `json:"last"`
-	Messages int    `json:"messages"`
-	Target   string `json:"target,omitempty"`
+	Version   int    `json:"version"`
+	Last      uint64 `json:"last"`
+	Messages  int    `json:"messages"`
+	Target    string `json:"target,omitempty"`
+	LossEpoch uint64 `json:"loss_epoch,omitempty"`
 }
 
 // QuarantineSet describes a set: the messages of one queue that were quarantined at one time.
@@ -97,6 +98,8 @@ type QuarantineSet struct {
 	Bytes     int64  // of bodies
 	Published int    // how many of Messages have been published again
 	Target    string // Where the last of them was published, as QuarantineReader.Mark has recorded it; empty if unknown.
+	// LossEpoch is the epoch of the queue's last promotion with loss when those messages were given back, as Mark has recorded it, or 0.
+	LossEpoch uint64
 	last      uint64 // position of the last published message
 	ignored   error  // why the set's NOTE or PROGRESS is treated as missing; nil if neither is damaged
 }
@@ -158,7 +161,7 @@ func (s *Store) asideSet(name string) (set QuarantineSet, ok bool, err error) {
 	if begun, err := s.readJSON(&set, progressFile, &p, &p.Version); err != nil {
 		return set, false, err
 	} else if begun {
-		set.Published, set.last, set.Target = p.Messages, p.Last, p.Target
+		set.Published, set.last, set.Target, set.LossEpoch = p.Messages, p.Last, p.Target, p.LossEpoch
 	}
 	if set.HasNote {
 		set.Label, set.Messages, set.Bytes = Label{n.VHost, n.Name, n.Why, n.Owed}, n.Messages, n.Bytes

@@ -185,7 +185,7 @@ func (a *QuarantineReader) read(p asidePlace) (backingqueue.Entry, error) {
 func (a *QuarantineReader) Mark(last uint64, n int) error {
 	a.Set.last, a.Set.Published = last, a.Set.Published+n
 	// The stored count leaves out the messages that FreePublished has deleted, because the set on disk no longer has them.
-	b, err := json.Marshal(asideProgress{asideVersion, a.Set.last, a.Set.Published - a.freed, a.Set.Target})
+	b, err := json.Marshal(asideProgress{asideVersion, a.Set.last, a.Set.Published - a.freed, a.Set.Target, a.Set.LossEpoch})
 	if err != nil {
 		return fmt.Errorf("record the salvage progress: %w", err)
 	}

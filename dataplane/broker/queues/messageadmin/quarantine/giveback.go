@@ -235,6 +235,20 @@ func (p *publisher) prepareGiveBack(e *backingqueue.Entry) (m message.Message, q
 	return m, []*state.Queue{q}, err
 }
 
+// lostSinceProgress reports whether the queue of an owed set has had a promotion with loss since the set's progress began, and returns the
+// epoch of that promotion. The queue may then lack the messages that the set counts as given back.
+func (p *publisher) lostSinceProgress() (epoch uint64, lost bool) {
+	if p.to.owedTo == 0 { // an operator salvages the set
+		return 0, false
+	}
+	q, exists := p.cfg.Queue(p.to.owedTo)
+	if !exists {
+		return 0, false
+	}
+	set := &p.aside.Set
+	return q.LastLossEpoch, q.LastLossEpoch > max(set.LossEpoch, set.GiveBack.Since)
+}
+
 // noteGivenBack records in the metadata which messages of an owed set the queue has confirmed.
 func (p *publisher) noteGivenBack(ctx context.Context, confirmed []pending) error {
 	if p.to.owedTo == 0 { // an operator salvages the set

@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/mirror"
 	"warren/dataplane/queue/selection"
+	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/store"
 	"warren/metadata/base/must"
 	"warren/metadata/state"
@@ -95,6 +96,44 @@ func TestOwedSetWaitsForRoom(t *testing.T) {
 		}
 		r.wantLeft(id, 0, 0)
 	})
+}
+
+func TestSetBeginsAgainAfterItsQueueHasLostMessages(t *testing.T) {
+	for name, duringAttempt := range map[string]bool{"between two attempts": false, "during an attempt": true} {
+		brokertest.Run(t, func(t *testing.T) {
+			r := newRig(t)
+			id := r.declare("orders")
+			var limit atomic.Int64
+			var lost atomic.Bool
+			limit.Store(2)
+			r.cfg.Queue = func(id backingqueue.ID) (*state.Queue, bool) {
+				q, exists := r.queues.Queue(id)
+				if exists && lost.Load() {
+					q = new(*q)
+					q.LastLossEpoch, q.GivenBack = 10, nil
+				}
+				return q, exists
+			}
+			measurements := 0
+			r.cfg.Room = func(context.Context, *state.Queue) (*selection.Room, error) {
+				if limit.Load() > 2 {
+					measurements++ // an attempt measures once before it opens the set
+					lost.Store(lost.Load() || measurements > 1)
+				}
+				return &selection.Room{Messages: limit.Load() - int64(r.queues.Len(id)), Bytes: 100}, nil
+			}
+			r.owe(id, 1, 3)
+			r.run()
+			lost.Store(!duringAttempt)
+			limit.Store(10)
+			time.Sleep(time.Minute)
+			want := []string{"1", "2", "1", "2", "3"}
+			if got := r.queues.Bodies(id); !slices.Equal(got, want) {
+				t.Errorf("after a loss %s, the queue has got %v", name, got)
+			}
+			r.wantLeft(id, 0, 0)
+		})
+	}
 }
 
 func TestOnlySetsThatNoQueueNeedsExpire(t *testing.T) {

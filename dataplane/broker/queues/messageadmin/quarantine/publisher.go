@@ -76,6 +76,10 @@ func (p *publisher) close() {
 
 // run publishes the set's remaining messages in batches, and marks each batch in the set once it is confirmed.
 func (p *publisher) run(ctx context.Context) error {
+	if epoch, lost := p.lostSinceProgress(); lost {
+		p.aside.Restart()
+		p.aside.Set.LossEpoch = epoch
+	}
 	for e, err := range p.aside.Messages() {
 		if err != nil {
 			return err
@@ -263,6 +267,9 @@ func (p *publisher) awaitAndMarkConfirmed(ctx context.Context) error {
 	batch := p.pending
 	p.pending, p.bytes, p.spared = nil, 0, 0
 	waiting := p.whileUp(ctx, p.out.AwaitAnswers)
+	if _, lost := p.lostSinceProgress(); lost {
+		return fmt.Errorf("%w, and begins again: its queue has continued from an incomplete copy", errWaits)
+	}
 	n := 0
 	for n < len(batch) && (batch[n].seq == 0 || p.out.Confirmed(batch[n].seq)) {
 		n++

@@ -85,9 +85,9 @@ func (h *copyHistory) judgeRepeat(d *rabbit.Delivery) {
 // awaitNoLosses checks that no queue keeps a holder or reports a loss. All faults are mended, and the copies are filled again.
 func (h *copyHistory) awaitNoLosses() {
 	for _, queue := range copiedQueues {
-		switch p := h.c.witness.promotionsOf(queue); {
-		case p.epoch == 0:
-		case lossOnDisk.allows(h.excusedUpTo[unsoundDisk] > 0), repeatedPromotion.allows(p.repeated && h.c.figures(queue).LostMore):
+		switch {
+		case !slices.Contains(h.c.witness.lossyPromotions(), queue):
+		case lossOnDisk.allows(h.excusedUpTo[unsoundDisk] > 0):
 			h.c.expectNoHolder(queue)
 		default:
 			h.c.expectNoLoss(queue)

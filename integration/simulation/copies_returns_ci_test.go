@@ -52,10 +52,12 @@ func TestStagedUnconfirmedTailIsStoredOnce(t *testing.T) {
 }
 
 func TestStagedJoiningMirrorRevivesNoAcknowledgedMessage(t *testing.T) {
-	after := func(delay time.Duration) func(*trial) { return func(r *trial) { r.staleMirrorJoins(delay) } }
+	after := func(delay time.Duration) func(*trial) { return func(r *trial) { r.staleMirrorJoins(delay, false) } }
 	stageTrial(t, "before its baseline", 3, trialPlan{interlude: masterStays}, after(0), crashBeforeBaseline)
 	stageTrial(t, "and restarts", 3, trialPlan{interlude: masterRestarts}, after(0), crashBeforeBaseline, restartBeforeReturn)
 	stageTrial(t, "after its baseline", 3, trialPlan{interlude: masterStays}, after(time.Second))
+	stageTrial(t, "and crashes when it is named", 3, trialPlan{interlude: masterStays}, func(r *trial) { r.staleMirrorJoins(0, true) },
+		crashBeforeBaseline, namedMirrorFails)
 }
 
 func TestStagedReturnCostsWhatTheBacklogWeighs(t *testing.T) {

@@ -25,7 +25,9 @@ var trials = []struct {
 }{
 	{"a worker holds the backlog", func(r *trial) { r.workerHoldsBacklog(randomSettlements(r)) }},
 	{"a publisher streams", (*trial).publisherStreams},
-	{"a stale mirror joins", func(r *trial) { r.staleMirrorJoins(time.Duration(r.rng.IntN(2)) * upTo(r.rng, 4*r.c.o.Path.Latency)) }},
+	{"a stale mirror joins", func(r *trial) {
+		r.staleMirrorJoins(time.Duration(r.rng.IntN(2))*upTo(r.rng, 4*r.c.o.Path.Latency), r.rng.IntN(2) == 0)
+	}},
 	{"the backlog has many gaps", func(r *trial) { r.backlogHasGaps(3000, oneOf(r.rng, noConsumer, newConsumer, holdingConsumer)) }},
 	{"the loss is unknown", (*trial).lossIsUnknown},
 	{"the holder's disk is full", (*trial).holderIsFull},
@@ -198,8 +200,8 @@ func (r *trial) publisherStreams() {
 }
 
 // staleMirrorJoins has consumers acknowledge messages while the only mirror is away, and crashes the master so long after that mirror has
-// entered the view again.
-func (r *trial) staleMirrorJoins(delay time.Duration) {
+// entered the view again. With mirrorFails, the mirror's node crashes too, at the moment when its copy is named master.
+func (r *trial) staleMirrorJoins(delay time.Duration, mirrorFails bool) {
 	const backlog, consumed = 30, 20
 	r.allNodes, r.synchronised = false, true
 	r.declare(nil)
@@ -217,6 +219,9 @@ func (r *trial) staleMirrorJoins(delay time.Duration) {
 	r.awaitInView(r.mirror)
 	time.Sleep(delay)
 	r.crash()
+	if mirrorFails {
+		r.crashMirrorOnceNamed()
+	}
 	time.Sleep(regrouping) // the mirror is named master, and has time to withdraw
 	log := r.c.log.text()
 	if !regexp.MustCompile(`copy follows the master.* queue=` + r.queue + ` `).MatchString(log[min(logged, len(log)):]) {
@@ -231,6 +236,19 @@ func (r *trial) staleMirrorJoins(delay time.Duration) {
 			}
 			return 1, 1
 		})
+}
+
+// crashMirrorOnceNamed kills the mirror's node as soon as the metadata have named its copy master, and starts the node again.
+func (r *trial) crashMirrorOnceNamed() {
+	for began := time.Now(); time.Since(began) < regrouping; time.Sleep(r.c.o.Path.Latency / 2) {
+		if q, _ := r.c.witness.record(r.queue); masterOf(q) == r.mirror.Name() {
+			r.c.Note("crash of " + r.mirror.Name())
+			r.mirror.Kill()
+			r.c.situations.reach(namedMirrorFails)
+			r.mirror.startIfDown()
+			return
+		}
+	}
 }
 
 // fillWithGaps leaves a backlog in which a message has been acknowledged between any two. A worker holds that backlog.

@@ -13,6 +13,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
+	"warren/metadata/state"
 )
 
 // A trial takes a new queue through one crash of its master and the return of that master's node. No disk loses anything, and the
@@ -325,4 +326,14 @@ func (c *Cluster) expectNoLoss(queue string) {
 		return nil
 	})
 	c.situations.reach(lossesChecked)
+}
+
+// holdersOf returns the nodes whose copies may hold messages that the queue lacks.
+func holdersOf(q *state.Queue) (nodes []string) {
+	for _, m := range q.Members {
+		if m.Holder {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
 }

@@ -53,7 +53,7 @@
 //   - check.go: no message is missing, repeated or out of order.
 //   - exceptions.go: all that the checks let pass.
 //   - attempts.go, retries.go, fates.go, books.go: delivery counts, delays of retries, the messages of MQTT, and exact counts.
-//   - witness.go, promotions.go: follow the metadata, and the promotions with loss in them, for the checks that need them.
+//   - witness.go: follows the metadata, for the checks that need them.
 //   - agreement.go, changes.go: all nodes apply the same log, and the operators' changes fit into one order.
 //   - placements.go, refills.go, second_disk.go, flushes.go: copies keep their places and are filled again, and a confirm means the disks
 //     that it should.

@@ -85,9 +85,6 @@ var (
 	lossOnDisk = except("lossOnDisk",
 		"a queue goes on reporting a loss after a disk has lost data",
 		"design/recovery.md", "A loss stays reported if a disk has lost data")
-	repeatedPromotion = except("repeatedPromotion",
-		"a queue goes on reporting an unknown loss after a promotion with loss that came while it had the holders of an earlier one",
-		"design/recovery.md", "also stays reported if a second promotion with loss came before the messages of the first had returned.")
 	streamEnd = except("streamEnd",
 		"what a stream's copy brings back too late stays in quarantine, and is reported as in doubt",
 		"design/recovery.md", "**The operator keeps** the sets of streams")

@@ -27,6 +27,7 @@ const (
 	heldBacklogAway     = "a worker holds messages that the new master lacks"
 	unconfirmedTail     = "an unsynchronised mirror takes over from a master with an unconfirmed tail"
 	crashBeforeBaseline = "a master crashes while a stale mirror is in the view without its baseline"
+	namedMirrorFails    = "an unsynchronised mirror crashes as soon as it is named master"
 	returnWithGaps      = "the bytes of a return with many gaps are measured"
 	unknownLoss         = "a promoted mirror cannot tell how many messages it lacks"
 	unfillableHolder    = "a holder returns that cannot be filled"

@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -21,7 +20,6 @@ type witness struct {
 	records     map[string]queueRecord    // the queues of the default virtual host, by name
 	running     map[string]time.Time      // the nodes that are up and not drained, with the time of their last change
 	deleted     map[uint64][]*state.Queue // by ID, the records that the queues had at their deletions
-	promotions  map[string]*promotions    // by the name of the queue, for each of the records
 	placements  placements
 	refills     refills
 	situations  *situations
@@ -52,7 +50,7 @@ func (w *witness) observe(index uint64, changes []state.Change) {
 	if w.joining == nil {
 		w.joining, w.fromReserve = map[copyOf]bool{}, map[string]bool{}
 		w.records, w.running = map[string]queueRecord{}, map[string]time.Time{}
-		w.deleted, w.promotions = map[uint64][]*state.Queue{}, map[string]*promotions{}
+		w.deleted = map[uint64][]*state.Queue{}
 	}
 	for _, c := range changes {
 		if c.Queue == nil && c.OldQueue != nil && c.OldQueue.CanBeUndeleted() {
@@ -105,8 +103,6 @@ func (w *witness) queue(old, now *state.Queue) {
 			record.ruledSince = time.Now()
 		}
 		w.records[now.Name] = record
-		w.promotions[now.Name] = cmp.Or(w.promotions[now.Name], &promotions{})
-		w.promotions[now.Name].observeQueue(old, now)
 	}
 	if w.refills.observe(old, now) && syncsManually(now) {
 		w.situations.reach(manualRefill)
@@ -133,13 +129,6 @@ func (w *witness) lossyPromotions() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.lossy)
-}
-
-// promotionsOf returns what is known of the promotions with loss of a queue that exists.
-func (w *witness) promotionsOf(queue string) promotions {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return *w.promotions[queue]
 }
 
 func masterOf(q *state.Queue) string {

@@ -288,7 +288,7 @@ func TestAlterQueuePage(t *testing.T) {
 	// One queue that would lose messages stops the whole pattern.
 	c.Ctl(1, "purge_queue", "orders-1")
 	refused := c.Tool("rabbitmqctl", 1, "alter_queue", "--pattern", "^orders", "--set", "x-max-length=5")
-	harness.RefusedWith(t, refused, 65, "would drop up to 75 of its 80 messages")
+	harness.RefusedWith(t, refused, 65, "would drop up to 75 messages of queue 'orders-")
 	if arguments := c.Ctl(1, "list_queues", "arguments"); strings.Contains(arguments, "x-max-length") {
 		t.Errorf("a queue was altered:\n%s", arguments)
 	}
@@ -331,9 +331,9 @@ func TestAlterQueueGuards(t *testing.T) {
 	// The dead letter queue has room for the excess of either queue, but not for that of both.
 	harness.HasAll(t, c.Ctl(1, "alter_queue", "orders-1", "--set", "x-max-length=5", "--dry-run"), "This would alter")
 	refused := c.Tool("rabbitmqctl", 1, "alter_queue", "--pattern", "^orders", "--set", "x-max-length=5")
-	harness.RefusedWith(t, refused, 65, "would be lost as dead letters at queue 'dead'")
+	harness.RefusedWith(t, refused, 65, "would drop up to 30 messages of queue 'dead'")
 	refused = c.Tool("rabbitmqctl", 1, "alter_queue", "orders-1", "--set", "x-dead-letter-exchange=typo")
-	harness.RefusedWith(t, refused, 65, "exchange 'typo' has no route")
+	harness.RefusedWith(t, refused, 65, "exchange 'typo' does not exist")
 
 	// With a binding to a fanout exchange, the messages can have any routing key, of which few name a queue.
 	harness.OnChannel(t, c.URI(1), func(ch *amqp.Channel) error { return ch.QueueBind("orders-1", "", "amq.fanout", false, nil) })
@@ -343,7 +343,7 @@ func TestAlterQueueGuards(t *testing.T) {
 	// A pattern may shorten the sources before it has raised the limit of their dead letter queue.
 	c.Ctl(1, "alter_queue", "dead", "--set", "x-max-length=5")
 	refused = c.Tool("rabbitmqctl", 1, "alter_queue", "--pattern", ".", "--set", "x-max-length=40")
-	harness.RefusedWith(t, refused, 65, "would be lost as dead letters at queue 'dead'")
+	harness.RefusedWith(t, refused, 65, "would drop up to 5 messages of queue 'dead'")
 
 	worker, err := amqp.DialConfig(c.URI(1), amqp.Config{Properties: amqp.Table{"connection_name": "payroll"}})
 	if err != nil {

@@ -25,7 +25,9 @@ func TestDeletionOfAnExchangeThatOthersSendToGivesAWarning(t *testing.T) {
 	if _, got := harness.HTTPAPI(t, c, 1, "GET", "exchanges/%2F/dlx/dependents", ""); strings.TrimSpace(got) != want {
 		t.Errorf("the dependents are %s, want %s", got, want)
 	}
-	for name, want := range map[string]string{"unused": "", "dlx": "Warning: " + warning + "\n"} {
+	const ended = "Warning: the change ends the route for the unroutable messages of exchange 'in': exchange 'dlx' does not exist\n" +
+		"Warning: the change ends the route for the dead letters of queues 'by-argument', 'by-policy': exchange 'dlx' does not exist\n"
+	for name, want := range map[string]string{"unused": "", "dlx": ended} {
 		r := c.Session("rabbitmqadmin", 1, "", "-U", c.HTTPAddress(1), "delete", "exchange", "name="+name)
 		if r.Code != 0 || r.Stdout != "exchange deleted\n" || r.Stderr != want {
 			t.Errorf("the deletion of %s gives %+v, want %q on standard error", name, r, want)

@@ -33,7 +33,7 @@ func operatorAndLocator(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
 		awaitCopies(t, c, name, "the operator's two copies", harness.InSync(1))
 	}
 	r := c.Tool("rabbitmqctl", 1, "set_policy", "tie", "^op", `{"max-length":9}`)
-	if r.Code != 0 || !strings.Contains(r.Stderr, "Warning: policy 'look' also has priority 0 and matches queue 'op.") {
+	if r.Code != 0 || !strings.Contains(r.Stderr, "policy 'look' also has priority 0 and matches queue 'op.") {
 		t.Errorf("a policy that ties: %+v", r)
 	}
 	if n := logged(c, "level=WARN", "equal priority", "[look tie]"); n != 1 {

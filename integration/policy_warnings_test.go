@@ -18,9 +18,10 @@ func TestPolicyThatDisplacesMirrorsWarns(t *testing.T) {
 	c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all"}`)
 	for definition, warns := range map[string]bool{`{"message-ttl":1}`: true, `{"message-ttl":1,"ha-mode":"all"}`: false} {
 		r := c.Tool("rabbitmqctl", 1, "set_policy", "--priority", "1", "ttl", "^work", definition)
-		if r.Code != 0 || strings.Contains(r.Stderr, "replaces policy 'ha', so queue 'work' has no mirrors") != warns {
+		if r.Code != 0 || strings.Contains(r.Stderr, "ends the mirroring of queue 'work'; only one policy applies to each queue, so repeat the keys of policy 'ha'") != warns {
 			t.Errorf("%s: status %d, %q", definition, r.Code, r.Stderr)
 		}
+		c.Ctl(1, "clear_policy", "ttl")
 	}
 }
 
@@ -34,8 +35,8 @@ func TestPolicyThatWeakensOrMisroutesWarns(t *testing.T) {
 	c.Ctl(1, "set_policy", "ha", "^", "{"+safe+"}")
 	for _, tc := range []struct{ pattern, keys, want string }{
 		{"^", safe + `,"message-ttl":1`, ""},
-		{"^", `"message-ttl":1`, "and 1 more: the copies go from 2 to 1, ha-min-in-sync goes from 2 to 1"},
-		{"^work", `"ha-mode":"all","ha-min-in-sync":2`, "from when-synced to always. Only one policy applies to a queue, so repeat the keys of policy 'ha'"},
+		{"^", `"message-ttl":1`, "queues 'own', 'work': the copies go from 2 to 1, ha-min-in-sync goes from 2 to 1"},
+		{"^work", `"ha-mode":"all","ha-min-in-sync":2`, "from when-synced to always; only one policy applies to each queue, so repeat the keys of policy 'ha'"},
 		{"^later", `"dead-letter-exchange":"","dead-letter-routing-key":"failed"`, "no route: queue 'failed' does not exist"},
 		{"^work", safe + `,"dead-letter-exchange":"dlx"`, "exchange 'dlx' does not exist"},
 		{"^work", safe + `,"dead-letter-exchange":"amq.fanout"`, "exchange 'amq.fanout' leads to no queue"},
@@ -54,7 +55,7 @@ func TestPolicyThatWeakensOrMisroutesWarns(t *testing.T) {
 	if r := c.Tool("rabbitmqctl", 1, "clear_policy", "p"); r.Code != 0 || r.Stderr != "" {
 		t.Errorf("a policy that changes nothing is cleared: %+v", r)
 	}
-	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "clear_policy", "ha"), 0, "and 1 more: the copies go from 2 to 1")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "clear_policy", "ha"), 0, "queues 'own', 'work': the copies go from 2 to 1")
 }
 
 func TestPolicyWithALengthLimitSaysWhatItDrops(t *testing.T) {
@@ -74,15 +75,15 @@ func TestPolicyWithALengthLimitSaysWhatItDrops(t *testing.T) {
 	}{
 		{"policy", "^short", `"max-length":10`, "", "short", 5},
 		{"policy", "^c", `"max-length":10,"overflow":"reject-publish"`, "", "c", 100},
-		{"policy", "^c", `"max-length":10`, "drops up to 90 messages from queue 'c'", "c", 10},
-		{"policy", "^(a|b|short)$", `"max-length":10`, "drops up to 110 messages from 2 queues (90 from 'a', 20 from 'b')", "b", 10},
-		{"policy", "^d$", `"max-length":10,"dead-letter-exchange":"","dead-letter-routing-key":"dead"`, "dead-letters up to 90 messages to queue 'dead'", "dead", 90},
-		{"policy", "^f", `"max-length-bytes":0`, "drops up to 100 messages from queue 'f'", "f", 0},
-		{"operator-policy", "^e", `"max-length":99`, "drops 1 message from queue 'e'", "e", 99},
+		{"policy", "^c", `"max-length":10`, "up to 90 messages of queue 'c' because of max-length", "c", 10},
+		{"policy", "^(a|b|short)$", `"max-length":10`, "up to 110 messages of queues 'a', 'b' because", "b", 10},
+		{"policy", "^d$", `"max-length":10,"dead-letter-exchange":"","dead-letter-routing-key":"dead"`, "up to 90 messages of queue 'd' to queue 'dead'", "dead", 90},
+		{"policy", "^f", `"max-length-bytes":0`, "up to 100 messages of queue 'f'", "f", 0},
+		{"operator-policy", "^e", `"max-length":99`, "1 message of queue 'e'", "e", 99},
 	} {
 		_, foreseen := harness.HTTPAPI(t, c, 1, "POST", "what-if/"+tc.kind+"/%2F/p", `{"pattern":"`+tc.pattern+`","definition":{`+tc.keys+`}}`)
 		r := c.Tool("rabbitmqctl", 1, "-q", "set_"+strings.ReplaceAll(tc.kind, "-", "_"), "p", tc.pattern, "{"+tc.keys+"}")
-		warns := strings.Contains(r.Stderr, "length limit") || strings.Contains(foreseen, "length limit")
+		warns := strings.Contains(r.Stderr, "max-length") || strings.Contains(foreseen, "max-length")
 		if r.Code != 0 || r.Stdout != "" || !strings.Contains(r.Stderr, tc.want) || !strings.Contains(foreseen, tc.want) || warns != (tc.want != "") {
 			t.Errorf("%+v: got %+v; the console gets %s", tc, r, foreseen)
 		}
@@ -91,6 +92,6 @@ func TestPolicyWithALengthLimitSaysWhatItDrops(t *testing.T) {
 
 	c.Ctl(1, "set_policy", "--priority", "2", "roomy", "^g", `{"max-length":1000}`)
 	c.Ctl(1, "set_policy", "--priority", "1", "tight", "^g", `{"max-length":40}`)
-	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "clear_policy", "roomy"), 0, "drops up to 60 messages from queue 'g'")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "clear_policy", "roomy"), 0, "drops up to 60 messages of queue 'g'")
 	harness.Holds(t, c, "g", 40)
 }

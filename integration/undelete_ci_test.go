@@ -226,7 +226,7 @@ func TestMistakesPage(t *testing.T) {
 	}
 
 	c.Ctl(1, "set_policy", "-p", "shop", "short", "undeleted", `{"max-length":1}`)
-	harness.HasAll(t, c.Tool("rabbitmqctl", 1, "undelete", "jobs", "-p", "shop").Stderr, "its max-length would drop messages")
+	harness.HasAll(t, c.Tool("rabbitmqctl", 1, "undelete", "jobs", "-p", "shop").Stderr, "would drop up to 6 messages of queue 'jobs.undeleted' because of max-length")
 	c.Ctl(1, "clear_policy", "-p", "shop", "short")
 	move := e.take(mistakesPage, 2)
 	e.shell(e.take(mistakesPage, 1), "queue\tshop\tjobs\t7\t3\t", "user guest", "vhost\tstaging", "Messages: 7", strings.TrimSpace(move), "Vhost 'staging' is back")

@@ -1,6 +1,10 @@
 package admin
 
-import "warren/dataplane/base/info"
+import (
+	"slices"
+
+	"warren/dataplane/base/info"
+)
 
 // Requests that change the declaration of existing queues.
 const (
@@ -26,9 +30,21 @@ type AlterRequest struct {
 	// An altered queue still accepts declarations with its former arguments, so that old clients keep working. Finish ends that.
 	Finish bool `msgpack:"finish"`
 
-	// Force accepts risks such as fewer copies, and AllowOverflow accepts that a new limit drops messages.
-	Force         bool `msgpack:"force"`
-	AllowOverflow bool `msgpack:"allow_overflow"`
+	// Accept lists the accepted losses. AllowOverflow also accepts the kind drops, and Force all other kinds.
+	Accept        info.Accepted `msgpack:"accept"`
+	Force         bool          `msgpack:"force"`
+	AllowOverflow bool          `msgpack:"allow_overflow"`
 	// HideClients leaves the clients' names out of the warnings, for a user who may not see other users' connections.
 	HideClients bool `msgpack:"hide_clients"`
+}
+
+// Accepted returns all losses that the request accepts.
+func (r AlterRequest) Accepted() info.Accepted {
+	all := slices.Clone(r.Accept)
+	for _, kind := range info.LossKinds() {
+		if drops := kind == info.EffectDrops; (drops && r.AllowOverflow) || (!drops && r.Force) {
+			all = append(all, info.AcceptedLoss{Kind: kind})
+		}
+	}
+	return all
 }

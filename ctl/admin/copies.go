@@ -15,13 +15,8 @@ const (
 	History List[history.Query, history.Event] = "history"
 	// TryPolicy says what setting a policy would do. It changes nothing. Errors: those of SetPolicy.
 	TryPolicy Query[PolicyTrial, PolicyOutcome] = "try_policy"
-	// PolicyWarnings returns the warnings about the harm that a policy would do. It asks other nodes only about a stricter length limit.
-	PolicyWarnings Query[PolicyTrial, []string] = "policy_warnings"
-	// ClearingWarnings says what queues would lose if a policy were cleared. Only the policy's name and virtual host are used.
-	ClearingWarnings Query[PolicyTrial, []string] = "policy_warnings_on_clear"
-	// PolicySingleCopies counts the messages that still have only one copy in the queues of a policy that is set. Only the name and the
-	// virtual host of the policy count.
-	PolicySingleCopies Query[PolicyTrial, SingleCopies] = "policy_single_copies"
+	// TryClearing returns the effects of clearing a policy, and changes nothing. Only the policy's name and virtual host are used.
+	TryClearing Query[PolicyTrial, []info.Effect] = "try_clearing"
 )
 
 // QueueCopies lists the copies of a queue. Wanted is how many its policy asks for, limited by the number of nodes.
@@ -87,6 +82,8 @@ type PolicyOutcome struct {
 	SkippedQueues []string `msgpack:"passed_over" json:"passed_over,omitempty"`
 	// Warnings say which queues would lose messages, copies or a guarantee, and whose dead letters would have no route.
 	Warnings []string `msgpack:"warnings" json:"warnings,omitempty"`
+	// Effects are all effects of the policy. SkippedQueues, Warnings and SingleCopies repeat them in other forms.
+	Effects []info.Effect `msgpack:"effects" json:"effects"`
 	// SingleCopies are the messages that would keep only one copy until an operator synchronises their queues.
 	SingleCopies SingleCopies `msgpack:"single_copies" json:"single_copies"`
 	// Exchanges are the exchanges that would get the policy.
@@ -107,7 +104,7 @@ type SingleCopies struct {
 	Queues int `msgpack:"queues" json:"queues"`
 	// Uncounted is the number of further queues, whose masters are down or did not answer in time.
 	Uncounted int `msgpack:"uncounted" json:"uncounted"`
-	// Names are the first few of all those queues: the longest ones, and then the uncounted ones.
+	// Names are the first few of all those queues.
 	Names []string `msgpack:"names" json:"names"`
 }
 

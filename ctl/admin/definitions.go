@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"warren/dataplane/base/info"
 )
 
 // ApplyDefinitions checks a whole file of definitions and, unless DryRun is set, imports all of it or nothing. Refused entries are listed
@@ -74,6 +76,8 @@ type ImportReport struct {
 	// Lines has at most MaxImportLines lines, the refusals first. OmittedLines counts the lines that were left out.
 	Lines        []ImportLine `msgpack:"lines" json:"lines"`
 	OmittedLines int          `msgpack:"more" json:"more"`
+	// Effects are those on the objects that exist. Nodes before 0.9 do not work them out.
+	Effects []info.Effect `msgpack:"effects" json:"effects,omitempty"`
 }
 
 // MaxImportLines is the most lines that a report has.

@@ -17,7 +17,8 @@ const (
 	AwaitKeptBuffers List[RemovedJobs, info.DeletedObject] = "await_kept_buffers"
 	// ListKeptOnlyOn lists the deleted queues that may have messages which only the given nodes keep. Nodes before 0.9 do not know the request.
 	ListKeptOnlyOn List[[]string, info.DeletedObject] = "list_kept_only_on"
-	// Undelete brings back the newest deletion that matches. Errors: CodeNotFound, CodeRefused, and CodeDenied if the user lacks a permission.
+	// Undelete brings back the newest deletion that matches. Errors: CodeNotFound, CodeRefused, CodeUnaccepted, and CodeDenied if the
+	// user lacks a permission.
 	Undelete Query[DeletedSelector, info.Undeletion] = "undelete"
 	// ForgetDeleted destroys all deletions that match, and lists them. The HTTP API checks the permission to configure the queue. Error: CodeNotFound.
 	ForgetDeleted List[DeletedSelector, info.DeletedObject] = "forget_deleted"

@@ -16,8 +16,6 @@ const (
 	Shrink List[Removal, ResizeResult] = "shrink"
 	// QuorumCritical lists the queues that would be without a majority if this node stopped.
 	QuorumCritical Query[None, CriticalReport] = "quorum_critical"
-	// PolicySkipWarnings returns sentences about the queues that a policy matches, but does not apply to because of their type.
-	PolicySkipWarnings Query[PolicyTrial, []string] = "policy_passed_over"
 )
 
 // CodeQueueType means that the queue is not of the type that the request is for. The error's Text is the queue's type.

@@ -257,7 +257,7 @@ func (h *Handlers) Call(ctx context.Context, request string, args any, row func(
 	switch {
 	case ok:
 		err := one.run(ctx, args, row)
-		if h.audit != nil && one.what != nil {
+		if review, _ := ReviewOf(ctx); h.audit != nil && one.what != nil && !review.DryRun {
 			h.audit(Actor(ctx), request, one.what(args), err)
 		}
 		return err

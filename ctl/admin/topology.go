@@ -32,8 +32,6 @@ const (
 	// SetPolicy creates or replaces a policy. Errors: CodeNoSuchVHost, CodeBadJSON (Definition is not JSON), CodeValidation with RabbitMQ's
 	// text.
 	SetPolicy Action[info.Policy] = "set_policy"
-	// PolicyTies names the other policies of the same priority that match a queue which the policy matches, too. The first by name applies.
-	PolicyTies Query[PolicyTrial, []PolicyTie] = "policy_ties"
 	// ClearPolicy removes a policy. Errors: CodeNoSuchVHost, CodeNotFound.
 	ClearPolicy Action[ObjectName] = "clear_policy"
 	// ListPolicies lists the policies of a virtual host by ascending priority, then by name. Error: CodeNoSuchVHost.
@@ -44,12 +42,6 @@ const (
 	ClearOperatorPolicy  Action[ObjectName]            = "clear_operator_policy"
 	ListOperatorPolicies List[ObjectName, info.Policy] = "list_operator_policies"
 )
-
-// PolicyTie is another policy of the same priority, and the name of a queue that both match.
-type PolicyTie struct {
-	Other string `msgpack:"other"`
-	Queue string `msgpack:"queue"`
-}
 
 // Protection says what is, or is no longer, protected from deletion: a queue, or with an empty Queue a virtual host.
 type Protection struct {

@@ -29,7 +29,7 @@ func alterQueueCommand() command {
 		name: "alter_queue", tools: []string{toolCtl}, group: "Queues",
 		summary: "Changes the arguments, the type or the durability of a queue in place",
 		usage: "[--vhost <vhost>] <queue> | --pattern <pattern> [--set <key>=<value>] [--unset <key>] [--type <classic | quorum>] " +
-			"[--durable] [--finish] [--dry-run] [--allow-overflow] [--force]",
+			"[--durable] [--finish] [--dry-run] [--accept <kind>[:<name>],…] [--allow-overflow] [--force]",
 		details: []string{
 			"<queue>", "Queue name",
 			"--pattern", "alters all queues whose names match this regular expression, after checking them all",
@@ -39,12 +39,13 @@ func alterQueueCommand() command {
 			"--durable", "makes a transient queue durable",
 			"--finish", "refuses the former declarations from now on; until then, clients may declare the queue in the old or the new way",
 			"--dry-run", "prints the effective settings before and after, and changes nothing",
-			"--allow-overflow", "accepts that a new limit drops messages",
-			"--force", "accepts fewer copies, the loss of a policy's settings, and similar risks",
+			"--accept", acceptHelp,
+			"--allow-overflow", "the same as --accept drops",
+			"--force", "the same as --accept deletes,copies,routes",
 		},
 		flags: []flag{
 			{"pattern", 0, flagText}, {"set", 0, flagText}, {"unset", 0, flagText}, {"type", 0, flagText}, {"durable", 0, flagBool},
-			{"finish", 0, flagBool}, {"allow-overflow", 0, flagBool}, {"force", 0, flagBool},
+			{"finish", 0, flagBool}, {"accept", 0, flagText}, {"allow-overflow", 0, flagBool}, {"force", 0, flagBool},
 		},
 		most: 1, running: true, dryRun: true, limit: time.Hour,
 		check: func(c *call) error {
@@ -85,8 +86,10 @@ func (c *call) alteration() (admin.AlterRequest, error) {
 	if len(arguments)+len(a.Unset) == 0 && !a.Durable && !a.Finish {
 		return a, &usageError{status: exitUsage, text: "Say what to change, with --set, --unset, --type, --durable or --finish."}
 	}
+	var err error
 	a.Set = arguments.Describe()
-	return a, nil
+	a.Accept, err = c.accepted()
+	return a, err
 }
 
 // alterQueues plans the alteration for all chosen queues, and carries it out only if none of them is refused.
@@ -101,23 +104,33 @@ func alterQueues(ctx context.Context, c *call, node Client) error {
 	case len(plans) == 0:
 		return errorf(exitUnavailable, "no queue in vhost '%s' that can be altered matches '%s'", c.vhost, a.Matching)
 	}
-	dryRun, refused := c.set["dry-run"], refusalsOf(plans)
+	var effects []info.Effect
+	for _, plan := range plans {
+		effects = append(effects, plan.Effects...)
+	}
+	effects = info.MergeEffects(effects)
+	dryRun, refused := c.set["dry-run"], refusalsOf(plans)+lossesText(a.Accepted().Unaccepted(effects))
 	for _, plan := range plans {
 		if dryRun || (a.Matching == "" && refused == "") {
 			c.printInfo("%s", settingsText(c.vhost, plan))
 		}
-		for _, warning := range plan.Warnings {
+		for _, warning := range plan.WithoutSentencesOfEffects().Warnings {
 			c.warn(format.Escape(fmt.Sprintf("queue '%s': %s", plan.Queue, warning)))
 		}
 	}
 	if refused != "" {
+		for _, note := range admin.Sentences(slices.DeleteFunc(effects, func(e info.Effect) bool { return e.Kind.IsLoss() }), info.Effect.Advice) {
+			c.warn(format.Escape(note))
+		}
 		return errorf(exitDataErr, "nothing was changed:%s", refused)
 	}
 	if !dryRun {
-		if err := c.carryOutAlterations(ctx, node, a, len(plans)); err != nil {
-			return err
-		}
+		err = c.carryOutAlterations(ctx, node, a, len(plans))
 	}
+	if err != nil {
+		return err
+	}
+	c.warnOfEffects(effects)
 	if c.format.Machine() {
 		return c.printJSON(fields{"result": "ok", "dry_run": dryRun, "queues": plans})
 	}
@@ -125,11 +138,11 @@ func alterQueues(ctx context.Context, c *call, node Client) error {
 	return nil
 }
 
-// refusalsOf returns a line for each refusal in the plans, each after a line break.
+// refusalsOf returns a line for each refusal in the plans that no consent can overrule, each after a line break.
 func refusalsOf(plans []info.AlterationPlan) (lines string) {
 	var b strings.Builder
 	for _, plan := range plans {
-		for _, refusal := range plan.Refusals {
+		for _, refusal := range plan.WithoutSentencesOfEffects().Refusals {
 			b.WriteString("\n" + format.Escape(fmt.Sprintf("queue '%s': %s", plan.Queue, refusal)))
 		}
 	}

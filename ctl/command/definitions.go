@@ -215,7 +215,8 @@ func (c *call) reportImport(r *admin.ImportReport) error {
 		if r.OmittedLines > 0 {
 			print(out, fmt.Sprintf("%d more lines\n", r.OmittedLines))
 		}
-		if dry || len(r.Lines) > 0 {
+		c.warnOfEffects(r.Effects)
+		if dry || len(r.Lines) > 0 || c.showsRemarks() {
 			print(out, r.Summary()+"\n")
 		}
 	}

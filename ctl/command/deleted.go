@@ -40,7 +40,11 @@ func listDeletedCommand() command {
 }
 
 func undeleteCommand() command {
-	return commandOnDeleted("undelete", "Brings back a deleted queue or virtual host, with its bindings and persistent messages", undelete)
+	cmd := commandOnDeleted("undelete", "Brings back a deleted queue or virtual host, with its bindings and persistent messages", undelete)
+	cmd.reviewed, cmd.flags = true, append(cmd.flags, flag{"accept", 0, flagText})
+	cmd.usage += " [--dry-run] [--accept <kind>[:<name>],…]"
+	cmd.details = append(cmd.details, "--dry-run", "says what the undeletion would lose, and changes nothing", "--accept", acceptHelp)
+	return cmd
 }
 
 func forgetDeletedCommand() command {
@@ -58,7 +62,8 @@ func commandOnDeleted(name, summary string, run func(context.Context, *call, Cli
 		},
 		check: func(c *call) error {
 			_, err := c.deletedChoice()
-			return err
+			_, unreadable := c.accepted()
+			return cmp.Or(err, unreadable)
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			choice, _ := c.deletedChoice() // check has read it before

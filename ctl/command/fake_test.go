@@ -19,7 +19,8 @@ import (
 type fakeNode struct {
 	keptOnly []info.DeletedObject // the deleted queues that only the leaving nodes keep
 
-	singleCopies func(context.Context) (admin.SingleCopies, error) // nil: there are none
+	effects  []info.Effect // of every change
+	before09 bool          // the node does not know admin.Change
 
 	status    admin.NodeStatus
 	cluster   admin.Cluster
@@ -74,10 +75,7 @@ func (f *fakeNode) node() admin.Node {
 		admin.HandleQuery(admin.QuorumCritical, f.quorumCritical),
 	}, []admin.Handler{
 		admin.HandleAction(admin.SetPolicy, f.setPolicy),
-		admin.HandleQuery(admin.PolicySingleCopies, f.policySingleCopies),
-		admin.HandleQuery(admin.PolicyTies, nothing[admin.PolicyTrial, []admin.PolicyTie]),
-		admin.HandleQuery(admin.PolicyWarnings, nothing[admin.PolicyTrial, []string]),
-		admin.HandleQuery(admin.ClearingWarnings, nothing[admin.PolicyTrial, []string]),
+		admin.HandleRows(admin.Change, f.change),
 		admin.HandleList(admin.ShortOfDescriptors, nothing[admin.ObjectName, []admin.DescriptorShortage]),
 		admin.HandleAction(admin.SetEventExchange, func(context.Context, admin.Switch) error { return nil }),
 		admin.HandleAction(admin.ClearPolicy, f.clearPolicy),

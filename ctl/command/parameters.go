@@ -27,7 +27,7 @@ func parameterCommands() []command {
 
 func setParameterCommand() command {
 	return command{
-		name: "set_parameter", tools: []string{toolCtl}, group: groupParameters, summary: "Sets a runtime parameter of a virtual host",
+		name: "set_parameter", reviewed: true, tools: []string{toolCtl}, group: groupParameters, summary: "Sets a runtime parameter of a virtual host",
 		usage: "[--vhost <vhost>] <component_name> <name> <value>",
 		details: []string{
 			"<component_name>", "component name", "<name>", "parameter name (identifier)", "<value>", "parameter value",
@@ -63,7 +63,7 @@ func setParameter(ctx context.Context, c *call, node Client, p admin.ParameterCh
 
 func clearParameterCommand() command {
 	return command{
-		name: "clear_parameter", tools: []string{toolCtl}, group: groupParameters, summary: "Removes a runtime parameter of a virtual host",
+		name: "clear_parameter", reviewed: true, tools: []string{toolCtl}, group: groupParameters, summary: "Removes a runtime parameter of a virtual host",
 		usage:   "[--vhost <vhost>] <component_name> <name>",
 		details: []string{"<component_name>", "component name", "<name>", "parameter name (identifier)"},
 		guides:  []string{"parameters"}, least: 2, most: 2, running: true,

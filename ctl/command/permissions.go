@@ -21,7 +21,7 @@ func permissionCommands() []command {
 
 func setPermissionsCommand() command {
 	return command{
-		name: "set_permissions", tools: []string{toolCtl}, group: groupAccess, summary: "Sets a user's permissions in a virtual host",
+		name: "set_permissions", reviewed: true, tools: []string{toolCtl}, group: groupAccess, summary: "Sets a user's permissions in a virtual host",
 		usage: "[--vhost <vhost>] <username> <conf> <write> <read>",
 		details: []string{
 			"<username>", "name of the user",
@@ -43,7 +43,7 @@ func setPermissionsCommand() command {
 
 func clearPermissionsCommand() command {
 	return command{
-		name: "clear_permissions", tools: []string{toolCtl}, group: groupAccess, summary: "Removes a user's permissions in a virtual host",
+		name: "clear_permissions", reviewed: true, tools: []string{toolCtl}, group: groupAccess, summary: "Removes a user's permissions in a virtual host",
 		usage: "[--vhost <vhost>] <username>", details: userName(), guides: []string{"access-control"}, least: 1, most: 1, running: true,
 		banner: line(func(c *call) string {
 			return fmt.Sprintf(`Clearing permissions for user "%s" in vhost "%s" ...`, c.args[0], c.vhost)
@@ -56,7 +56,7 @@ func clearPermissionsCommand() command {
 
 func setTopicPermissionsCommand() command {
 	return command{
-		name: "set_topic_permissions", tools: []string{toolCtl}, group: groupAccess,
+		name: "set_topic_permissions", reviewed: true, tools: []string{toolCtl}, group: groupAccess,
 		summary: "Sets the routing keys that a user may use with a topic exchange",
 		usage:   "[--vhost <vhost>] <username> <exchange> <write> <read>",
 		details: []string{
@@ -79,7 +79,7 @@ func setTopicPermissionsCommand() command {
 
 func clearTopicPermissionsCommand() command {
 	return command{
-		name: "clear_topic_permissions", tools: []string{toolCtl}, group: groupAccess,
+		name: "clear_topic_permissions", reviewed: true, tools: []string{toolCtl}, group: groupAccess,
 		summary: "Removes a user's topic permissions for one exchange or all exchanges of a virtual host",
 		usage:   "[--vhost <vhost>] <username> [<exchange>]",
 		details: []string{"<username>", "name of the user", "<exchange>", "Exchange"},

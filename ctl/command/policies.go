@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/admin/format"
 	"warren/dataplane/base/info"
 )
 
@@ -59,7 +58,7 @@ func setPolicyCommand(w policyKind) command {
 		flags:   []flag{{"priority", 0, flagInteger}, {"apply-to", 0, flagText}},
 		least:   3,
 		most:    3,
-		running: true,
+		running: true, reviewed: true,
 		check: func(c *call) error {
 			if _, err := policyPriority(c); err != nil {
 				return badArguments("Invalid options for this command:\n--priority : %s", c.text["priority"])
@@ -83,7 +82,7 @@ func policyPriority(c *call) (int64, error) {
 	return strconv.ParseInt(text, 10, 64)
 }
 
-// setPolicy sets the policy on the command line, and then warns of effects that the operator may not expect.
+// setPolicy sets the policy on the command line.
 func setPolicy(ctx context.Context, c *call, node Client, w policyKind) error {
 	priority, err := policyPriority(c)
 	if err != nil {
@@ -96,40 +95,10 @@ func setPolicy(ctx context.Context, c *call, node Client, w policyKind) error {
 	if !json.Valid([]byte(p.Definition)) {
 		return &admin.Error{Code: admin.CodeBadJSON}
 	}
-	trial := admin.PolicyTrial{Policy: p, Operator: w.prefix != ""}
-	warnings := askForWarnings(ctx, node, admin.PolicyWarnings, trial)
 	if err := w.set.Do(ctx, node, p); err != nil {
 		return err
 	}
-	warnOfTies(ctx, c, node, trial)
-	passed, _ := admin.PolicySkipWarnings.Ask(ctx, node, trial) // an error is ignored, since the node also logs these warnings
-	for _, sentence := range append(passed, warnings...) {
-		print(c.env.Stderr, fmt.Sprintf("Warning: policy '%s' is set, but %s\n", p.Name, format.Escape(sentence)))
-	}
-	warnOfSingleCopies(ctx, c, node, trial)
 	return c.done()
-}
-
-// askForWarnings asks the node how a change of policy would harm its queues. It must run before the change, because the node compares with
-// the queues' current settings.
-func askForWarnings(ctx context.Context, node Client, q admin.Query[admin.PolicyTrial, []string], t admin.PolicyTrial) []string {
-	warnings, err := q.Ask(ctx, node, t)
-	if err != nil {
-		return []string{"what it does to its queues could not be checked: " + admin.TextOf(err)}
-	}
-	return warnings
-}
-
-// warnOfTies warns that another policy of the same priority matches the same queue.
-func warnOfTies(ctx context.Context, c *call, node Client, t admin.PolicyTrial) {
-	ties, err := admin.PolicyTies.Ask(ctx, node, t)
-	if err != nil {
-		print(c.env.Stderr, fmt.Sprintf("Warning: the policy is set, but its priority could not be compared with that of others: %v\n", err))
-	}
-	for _, tie := range ties {
-		print(c.env.Stderr, fmt.Sprintf("Warning: policy '%s' also has priority %d and matches queue '%s'; '%s' applies, as the first by name\n",
-			tie.Other, t.Policy.Priority, tie.Queue, min(tie.Other, t.Policy.Name)))
-	}
 }
 
 func clearPolicyCommand(w policyKind) command {
@@ -141,13 +110,11 @@ func clearPolicyCommand(w policyKind) command {
 		guides:  []string{"parameters"},
 		least:   1,
 		most:    1,
-		running: true,
+		running: true, reviewed: true,
 		banner: func(c *call) []string {
 			return []string{fmt.Sprintf(`Clearing %s "%s" on vhost "%s" ...`, w.clear, c.args[0], c.vhost)}
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			trial := admin.PolicyTrial{Policy: info.Policy{VHost: c.vhost, Name: c.args[0]}, Operator: w.prefix != ""}
-			warnings := askForWarnings(ctx, node, admin.ClearingWarnings, trial)
 			policies, _ := w.all.All(ctx, node, admin.ObjectName{VHost: c.vhost}) // the removal reports the same failure
 			federates := slices.ContainsFunc(policies, func(p info.Policy) bool {
 				return p.Name == c.args[0] && strings.Contains(string(p.Definition), `"federation-upstream`)
@@ -157,9 +124,6 @@ func clearPolicyCommand(w policyKind) command {
 			})
 			switch admin.CodeOf(err) {
 			case "":
-				for _, sentence := range warnings {
-					c.warn(fmt.Sprintf("policy '%s' is cleared, but %s", c.args[0], format.Escape(sentence)))
-				}
 				return c.done()
 			case admin.CodeNotFound, admin.CodeNoSuchVHost:
 				return errorf(exitUnavailable, "Parameter does not exist")

@@ -229,7 +229,7 @@ func queueState(q info.Queue) any {
 
 func deleteQueueCommand() command {
 	return command{
-		name: "delete_queue", tools: []string{toolCtl}, group: "Queues",
+		name: "delete_queue", reviewed: true, tools: []string{toolCtl}, group: "Queues",
 		summary: "Deletes a queue",
 		usage:   "<queue_name> [--if-empty|-e] [--if-unused|-u] [--timeout <timeout>]",
 		details: []string{

@@ -82,7 +82,7 @@ func restartShovelCommand() command {
 
 func deleteShovelCommand() command {
 	return command{
-		name: "delete_shovel", tools: []string{toolCtl}, group: groupParameters,
+		name: "delete_shovel", reviewed: true, tools: []string{toolCtl}, group: groupParameters,
 		summary: "Deletes a shovel. A source queue keeps its messages; those that wait to be sent from an exchange can be undeleted",
 		usage:   "[--vhost <vhost>] <name>", details: []string{"<name>", "Shovel to delete"}, guides: []string{"shovel"}, least: 1, most: 1, running: true,
 		banner: line(func(c *call) string { return fmt.Sprintf("Deleting shovel %s in vhost %s", c.args[0], c.vhost) }),

@@ -84,14 +84,17 @@ type command struct {
 	flags   []flag
 	least   int // least and most bound the number of positional arguments
 	most    int
-	running bool                               // needs a running node, which is checked before the banner
-	streams bool                               // prints lines as they come, and perhaps none
-	dryRun  bool                               // implements --dry-run itself; other commands then print only the banner
-	require func(context.Context, *call) error // a further precondition, checked before the banner
-	limit   time.Duration                      // timeout if -t gives none; 0: defaultLimit
-	check   func(*call) error
-	banner  func(*call) []string
-	run     func(context.Context, *call) error
+	running bool // needs a running node, which is checked before the banner
+	streams bool // prints lines as they come, and perhaps none
+	dryRun  bool // implements --dry-run itself
+	// reviewed means that the command's only change is one of admin.ReviewedRequests, whose effects are printed, and which --dry-run tries.
+	// Under --dry-run, a command with neither field prints its banner, and checks nothing.
+	reviewed bool
+	require  func(context.Context, *call) error // a further precondition, checked before the banner
+	limit    time.Duration                      // timeout if -t gives none; 0: defaultLimit
+	check    func(*call) error
+	banner   func(*call) []string
+	run      func(context.Context, *call) error
 }
 
 const defaultLimit = 5 * time.Minute
@@ -220,8 +223,9 @@ func (c *call) execute(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	if c.set["dry-run"] && !c.command.dryRun {
+	if c.set["dry-run"] && !c.command.dryRun && !c.command.reviewed {
 		c.printBanner()
+		c.warn(c.command.name + " has no dry run, so nothing was checked or changed")
 		return nil
 	}
 	if c.assumedNode != "" {
@@ -241,7 +245,10 @@ func (c *call) execute(ctx context.Context) error {
 	if c.command.run == nil {
 		return nil
 	}
-	return c.runAndAnswer(ctx)
+	if err := c.runAndAnswer(ctx); !errors.Is(err, errTried) {
+		return err
+	}
+	return nil
 }
 
 // prepare checks all that can be checked without a node, in the order in which RabbitMQ's tools report it.
@@ -459,6 +466,9 @@ func withClient(run func(context.Context, *call, Client) error) func(context.Con
 		client, err := c.client(ctx)
 		if err != nil {
 			return err
+		}
+		if c.command.reviewed {
+			client = reviewedClient{client, c}
 		}
 		return run(ctx, c, client)
 	}

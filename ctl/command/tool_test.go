@@ -136,7 +136,7 @@ func TestMachineFormats(t *testing.T) {
 
 func TestDryRun(t *testing.T) {
 	s := newSession(t)
-	s.run("rabbitmqctl", "--dry-run", "clear_policy", "x").want(t, exitOK, "Clearing policy \"x\" on vhost \"/\" ...\n", "")
+	s.run("rabbitmqctl", "--dry-run", "purge_queue", "x").want(t, exitOK, "Purging queue 'x' in vhost '/' ...\n", "nothing was checked or changed")
 	if s.target.Node != "" {
 		t.Error("a dry run connected")
 	}

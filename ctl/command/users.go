@@ -132,7 +132,7 @@ func changePasswordCommand() command {
 
 func clearPasswordCommand() command {
 	return command{
-		name: "clear_password", tools: []string{toolCtl}, group: "Users",
+		name: "clear_password", reviewed: true, tools: []string{toolCtl}, group: "Users",
 		summary: "Removes a user's password; the user can no longer log in with one",
 		usage:   "<username>", guides: []string{"access-control"}, least: 1, most: 1, running: true,
 		details: userName(),
@@ -145,7 +145,7 @@ func clearPasswordCommand() command {
 
 func deleteUserCommand() command {
 	return command{
-		name: "delete_user", tools: []string{toolCtl}, group: "Users",
+		name: "delete_user", reviewed: true, tools: []string{toolCtl}, group: "Users",
 		summary: "Removes a user and closes the user's connections",
 		usage:   "<username>", guides: []string{"access-control"}, least: 1, most: 1, running: true,
 		details: userName(),
@@ -158,7 +158,7 @@ func deleteUserCommand() command {
 
 func setUserTagsCommand() command {
 	return command{
-		name: "set_user_tags", tools: []string{toolCtl}, group: "Users", summary: "Sets user tags",
+		name: "set_user_tags", reviewed: true, tools: []string{toolCtl}, group: "Users", summary: "Sets user tags",
 		usage:   "<username> <tag> [...]",
 		details: []string{"<username>", "name of the user", "<tags>", "tags, one argument each"},
 		guides:  []string{"management", "access-control"}, least: 1, most: anyNumber, running: true,

@@ -111,7 +111,7 @@ func addVHostCommand() command {
 
 func deleteVHostCommand() command {
 	return command{
-		name: "delete_vhost", tools: []string{toolCtl}, group: "Virtual hosts",
+		name: "delete_vhost", reviewed: true, tools: []string{toolCtl}, group: "Virtual hosts",
 		summary: "Deletes a virtual host and everything in it", usage: "<vhost>",
 		details: []string{"<vhost>", "Name of the virtual host to delete, with everything in it", "--for-good", forGoodHelp},
 		guides:  []string{"vhosts"}, flags: []flag{{"for-good", 0, flagBool}},

@@ -2,6 +2,7 @@ package management
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -38,12 +39,26 @@ func (r *request) alterQueue() (any, error) {
 	if plan.Protected && !r.principal.Has(rights.Administrator) { // a limit could empty the queue
 		return nil, badRequest("queue '%s' is protected from deletion, so only an administrator may alter it", a.Name)
 	}
+	if r.isGuarded() {
+		plan = plan.WithoutSentencesOfEffects()
+	}
 	if err := r.mayDeadLetterTo(plan.DeadLetterExchange); err != nil || dryRun {
 		return plan, err
 	}
 	if len(plan.Refusals) > 0 {
-		return nil, badRequest("queue '%s' was not altered: %s", a.Name, strings.Join(plan.Refusals, ". "))
+		refused := badRequest("queue '%s' was not altered: %s", a.Name, strings.Join(plan.Refusals, ". "))
+		if consent := info.AcceptanceOf(a.Accepted().Unaccepted(plan.Effects)); len(consent) > 0 && !r.isGuarded() {
+			refused.reason += fmt.Sprintf(". To accept the losses, send the header %s: %s", acceptHeader, consent)
+		}
+		refused.more = map[string]any{"effects": plan.Effects}
+		return nil, refused
 	}
+	review, _ := admin.ReviewOf(r.Context())
+	review.Accept = a.Accepted()
+	if proceed, err := review.Admit(plan.Effects); !proceed {
+		return nil, err
+	}
+	review.Effects = plan.Effects
 	_, err = admin.AlterQueues.All(r.Context(), r.node(), a) // the node checks the queue again
 	return plan, err
 }
@@ -62,6 +77,8 @@ func (r *request) alteration() (a admin.AlterRequest, dryRun bool, _ error) {
 		}
 	}
 	a.VHost, a.Name, a.HideClients = r.path["vhost"], r.path["name"], !r.principal.Has(rights.Monitoring)
+	review, _ := admin.ReviewOf(r.Context())
+	a.Accept = review.Accept
 	var set info.Arguments
 	queueType, err := b.text("type")
 	err = cmp.Or(err, b.read("set", &set), b.read("unset", &a.Unset))

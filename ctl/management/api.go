@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +22,7 @@ import (
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/amqpclient"
+	"warren/metadata/state"
 )
 
 // Node is the node that the API belongs to.
@@ -39,6 +39,8 @@ type Node interface {
 	LogIn(ctx context.Context, l admin.Login) (*rights.Principal, error)
 	// Dial opens an AMQP connection to this node for a user who has logged in. The client offers the mechanism EXTERNAL.
 	Dial(user door.User) (net.Conn, error)
+	// CarryOut calls do, which has the effect of cmd on the metadata, if the admin.Review in the context admits the command's effects.
+	CarryOut(ctx context.Context, cmd state.Command, do func() error) error
 	// Follow lists a long-lived request among the node's connections until done is called. end is called if an operator closes that
 	// connection.
 	Follow(about info.Connection, user door.User, end func(reason string)) (done func())
@@ -173,7 +175,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 	if m.verb == http.MethodGet {
 		req.applyBriefColumns(e.path) // turns ?disable_stats into ?columns=
 	}
-	result, err := m.run(req)
+	result, err := req.runReviewed(w, m)
 	if err != nil {
 		return err
 	}
@@ -233,10 +235,6 @@ func changed(existed bool) status {
 // done is the result of a successful change that has nothing to return.
 const done = status(http.StatusNoContent)
 
-// doneWithWarning is done with a text for the person who has asked for the change. Unless the text is empty, it is sent percent-encoded in
-// the header Warren-Warning.
-type doneWithWarning string
-
 // answer writes a result: a status, an error, or an object as JSON.
 func (a *API) answer(w http.ResponseWriter, r *http.Request, result any) {
 	h := w.Header()
@@ -249,11 +247,6 @@ func (a *API) answer(w http.ResponseWriter, r *http.Request, result any) {
 			v.serve(a, w, r)
 		}
 		return
-	case doneWithWarning:
-		if v != "" {
-			h.Set("Warren-Warning", url.PathEscape(string(v)))
-		}
-		result = done
 	case created:
 		h.Set("Location", v.location)
 		result = status(http.StatusCreated)

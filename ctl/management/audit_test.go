@@ -13,7 +13,6 @@ import (
 // The node of these tests has no AMQP, so each change is refused.
 func TestChangesOverAChannelAreAudited(t *testing.T) {
 	a := newAPI(t, nil, append(queueHandlers(named("q", 1)),
-		admin.HandleQuery(admin.ExchangeDependents, func(context.Context, admin.ObjectName) (d info.ExchangeDependents, _ error) { return d, nil }),
 		admin.HandleList(admin.ListExchanges, func(context.Context, admin.ObjectName) ([]info.Exchange, error) {
 			return []info.Exchange{{VHost: "/", Name: "x", Type: "direct"}}, nil
 		}),

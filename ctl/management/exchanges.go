@@ -8,9 +8,11 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/declare"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
+	"warren/metadata/state"
 )
 
 // exchange is an exchange as the API returns it.
@@ -142,11 +144,8 @@ func (r *request) deleteExchange() (any, error) {
 		return nil, err
 	}
 	name := amqpExchangeName(r.path["name"])
-	dependents, err := admin.ExchangeDependents.Ask(r.Context(), r.node(), admin.ObjectName{VHost: r.path["vhost"], Name: name})
-	if err != nil {
-		return nil, err
-	}
-	return doneWithWarning(dependents.Warning(name)), r.change("delete_exchange", func(ch *amqpclient.Channel) error {
+	cmd := &state.DeleteExchange{Vhost: r.path["vhost"], Name: name, IfUnused: ifUnused}
+	return done, r.remove("delete_exchange", cmd, func(ch *amqpclient.Channel) error {
 		return ch.ExchangeDelete(door.ExchangeDelete{Name: name, IfUnused: ifUnused})
 	})
 }
@@ -339,8 +338,12 @@ func (r *request) unbind() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.change("unbind", func(ch *amqpclient.Channel) error {
-		bound := door.Binding{Destination: b.Destination, RoutingKey: b.RoutingKey, Source: b.Source, Arguments: field.TableOf(b.Arguments)}
+	bound := door.Binding{Destination: b.Destination, RoutingKey: b.RoutingKey, Source: b.Source, Arguments: field.TableOf(b.Arguments)}
+	stored, err := declare.Binding(r.path["vhost"], bound, state.Kind(b.DestinationKind))
+	if err != nil {
+		return nil, err
+	}
+	return done, r.remove("unbind", &state.Unbind{Binding: stored}, func(ch *amqpclient.Channel) error {
 		if b.DestinationKind == "exchange" {
 			return ch.ExchangeUnbind(bound)
 		}

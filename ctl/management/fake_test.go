@@ -19,6 +19,7 @@ import (
 	"warren/dataplane/broker/config"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/amqpclient"
+	"warren/metadata/state"
 )
 
 // fakeNode has a user for each tag, who has the tag's name as password too, and the virtual hosts / (where all have permissions) and
@@ -30,6 +31,8 @@ func (*fakeNode) Name() string { return "rabbit@a" }
 func (f *fakeNode) Peer(string) admin.Node { return f.Self() }
 
 func (*fakeNode) RefreshRights(context.Context) error { return nil }
+
+func (*fakeNode) CarryOut(_ context.Context, _ state.Command, do func() error) error { return do() }
 
 func (*fakeNode) Budget() *amqpclient.Budget { return nil }
 func (*fakeNode) ResponsePool() *pools.Pool  { return nil }

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
+	"warren/metadata/state"
 )
 
 // queue is a queue as the API returns it. Fields that describe RabbitMQ's storage and runtime are present as zeros if clients read them.
@@ -363,7 +364,8 @@ func (r *request) deleteQueue() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.change("delete_queue", func(ch *amqpclient.Channel) error {
+	cmd := &state.DeleteQueue{Vhost: r.path["vhost"], Name: r.path["name"]}
+	return done, r.remove("delete_queue", cmd, func(ch *amqpclient.Channel) error {
 		return ch.QueueDelete(door.QueueDelete{Name: r.path["name"], IfUnused: ifUnused, IfEmpty: ifEmpty})
 	})
 }

@@ -35,11 +35,11 @@ func (k policyKind) try(r *request) (any, error) {
 	return admin.TryPolicy.Ask(r.Context(), r.node(), admin.PolicyTrial{Policy: p, Operator: k.operator})
 }
 
-// tryRemoval returns the warnings about removing the path's policy, without removing it.
+// tryRemoval returns the effects of removing the path's policy, without removing it.
 func (k policyKind) tryRemoval(r *request) (any, error) {
 	trial := admin.PolicyTrial{Policy: info.Policy{VHost: r.path["vhost"], Name: r.path["name"]}, Operator: k.operator}
-	warnings, err := admin.ClearingWarnings.Ask(r.Context(), r.node(), trial)
-	return map[string][]string{"warnings": append([]string{}, warnings...)}, err
+	effects, err := admin.TryClearing.Ask(r.Context(), r.node(), trial)
+	return map[string]any{"warnings": append([]string{}, admin.Sentences(effects, info.Effect.Advice)...), "effects": effects}, err
 }
 
 // policyOfBody parses the policy in the request's body.

@@ -151,6 +151,9 @@ func (r *request) deleteUsers() (any, error) {
 		return nil, err
 	}
 	protected := slices.DeleteFunc(all, func(u info.User) bool { return !isProtected(u) })
+	if i := slices.Index(names, r.user.Name); i > 0 { // a refusal to lock the sender out must come before any deletion
+		names[0], names[i] = names[i], names[0]
+	}
 	for _, name := range names {
 		if slices.ContainsFunc(protected, func(u info.User) bool { return u.Name == name }) { // skip only this user, as RabbitMQ does
 			r.api.log.Warn("a bulk deletion has left out a user with the tag protected; delete the user with rabbitmqctl", "user", name)

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"warren/ctl/admin"
+	"warren/ctl/admin/history"
 	"warren/ctl/server/internal/probe"
 	"warren/ctl/server/launch"
 	"warren/dataplane/broker"
@@ -23,6 +24,7 @@ type adapter struct {
 	prober   *probe.Prober
 	self     admin.Node // this node with all its handlers, for local requests
 	standbys standbyReportCache
+	addEvent func(history.Event) // adds to this node's history
 }
 
 // requireCaughtUp returns an error until the node has loaded the metadata and its definitions. Before that, it would wrongly answer that users,
@@ -129,10 +131,12 @@ func (a *adapter) queue(vhost, name string) (q *state.Queue, err error) {
 	return q, nil
 }
 
-// propose commits one command to the metadata, and translates its error for the operator.
+// propose commits one command to the metadata if the request's review admits it, and translates the error for the operator.
 func (a *adapter) propose(ctx context.Context, cmd state.Command) error {
-	_, err := a.n.Propose(ctx, cmd)
-	return accessRefusal(err)
+	return accessRefusal(a.carryOut(ctx, cmd, func() error {
+		_, err := a.n.Propose(ctx, cmd)
+		return err
+	}))
 }
 
 // accessRefusal is like refusal, but for a missing user or virtual host the error's text is only its name.

@@ -56,6 +56,7 @@ func (a alterationAdmin) plan(ctx context.Context, r admin.AlterRequest, row fun
 		if r.Finish && plan.Changes {
 			plan.Warnings = append(plan.Warnings, declarers.FinishWarnings(q, r.HideClients)...)
 		}
+		plan.Effects = a.withAvailableUndo(plan.Effects)
 		if err := row(plan); err != nil {
 			return err
 		}
@@ -83,7 +84,9 @@ func (a alterationAdmin) alter(ctx context.Context, r admin.AlterRequest, row fu
 				return nil
 			}
 			plan, err := a.n.Masters.Alter(ctx, q, alteration)
-			if err == nil && len(plan.Refusals) > 0 {
+			if err == nil && len(plan.Refusals) == 0 {
+				a.recordAlteration(ctx, q.Vhost, plan)
+			} else if err == nil {
 				err = admin.Errorf(admin.CodeRefused, "queue '%s' was not altered: %s", q.Name, strings.Join(plan.Refusals, ". "))
 			}
 			if err != nil && r.Matching != "" && a.wasDeleted(q) { // the pattern matched a queue that has been deleted since
@@ -94,6 +97,7 @@ func (a alterationAdmin) alter(ctx context.Context, r admin.AlterRequest, row fu
 			}
 			rows.Lock()
 			defer rows.Unlock()
+			plan.Effects = a.withAvailableUndo(plan.Effects)
 			return row(plan)
 		})
 	}
@@ -112,7 +116,7 @@ func (a alterationAdmin) alterationOf(r admin.AlterRequest) (queueadmin.Alterati
 		return queueadmin.Alteration{}, refusal(err)
 	}
 	change := declare.Change{Set: field.TableOf(r.Set), Unset: r.Unset, Durable: r.Durable, Finish: r.Finish}
-	return queueadmin.Alteration{Change: change, Force: r.Force, AllowOverflow: r.AllowOverflow, Types: sessions.DeclareNode().Types}, nil
+	return queueadmin.Alteration{Change: change, Accept: r.Accepted(), Types: sessions.DeclareNode().Types}, nil
 }
 
 // chosenQueues returns the named queue, or the queues that match the pattern and that an operator can alter.

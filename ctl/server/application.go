@@ -31,7 +31,7 @@ type application struct {
 
 // newApplication creates all groups of handlers for a node, and combines them in the admin.Node that answers its requests.
 func newApplication(cfg launch.Config, n *broker.Node, rec *recorder.Recorder) *application {
-	a := &adapter{cfg: cfg, n: n}
+	a := &adapter{cfg: cfg, n: n, addEvent: rec.Add}
 	definitions, bridges, forecasts := definitionAdmin{a}, bridgeAdmin{a}, forecaster{a}
 	app := &application{
 		adapter: a, web: httplisten.New(cfg), recorder: rec, access: accessAdmin{a, newLoginThrottle()}, definitions: definitions,
@@ -52,7 +52,8 @@ func newApplication(cfg launch.Config, n *broker.Node, rec *recorder.Recorder) *
 		replicas.handlers(), replicas.memberHandlers(), replicas.copyHandlers(),
 		app.topology.handlers(), policyAdmin{a}.handlers(), app.access.handlers(), parameters.handlers(),
 		parameters.limitHandlers(), definitions.handlers(), backupAdmin{a}.handlers(), forecasts.handlers(),
-		messageAdmin{a, rec}.handlers(), mqttAdmin{a}.handlers(), standbyAdmin{a}.handlers())
+		messageAdmin{a, rec}.handlers(), mqttAdmin{a}.handlers(), standbyAdmin{a}.handlers(),
+		[]admin.Handler{admin.HandleChange(func() admin.Node { return a.self })})
 	// A handler of the broker could block for as long as the state machine hangs. The request to stop and those about the process cannot.
 	ofBroker := admin.WithGuard(a.refuseWhileHung, ofMetadata, a.prober.Handlers(), rec.Handlers(), doctorAdmin{a}.handlers(),
 		clusterAdmin{a, forecasts}.handlers(), runtimeAdmin{a, rec}.handlers(), clientAdmin{a}.handlers(),

@@ -38,7 +38,7 @@ func (a backupAdmin) backupDefine(ctx context.Context, d admin.BackupDefinitions
 	if err != nil {
 		return out, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
-	cluster := analysis.Cluster{Quotas: a.cfg.Config.Quotas, Figures: a.n.Masters.Figures, Options: check.Options{
+	cluster := analysis.Cluster{Quotas: a.cfg.Config.Quotas, Figures: a.n.Masters.Figures, Effects: a.n.Masters.Effects, Options: check.Options{
 		Node: sessions.DeclareNode(), MapNodes: d.MapNodes, MaxQueues: a.cfg.Config.Replication.MaxQueues(),
 		Memory: max(a.n.Alarms.MemoryLimit(), definitions.MinImportMemory),
 	}}

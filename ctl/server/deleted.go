@@ -163,6 +163,8 @@ func (a deletedAdmin) undelete(ctx context.Context, c admin.DeletedSelector) (in
 	if a.n.Sealed() {
 		return info.Undeletion{}, admin.Errorf(admin.CodeRefused, "the cluster is sealed for a switch of sites; undelete afterwards")
 	}
+	review, _ := admin.ReviewOf(ctx)
+	review.Guarded, ctx = true, admin.WithReview(ctx, review)
 	var found []deletion
 	var out info.Undeletion
 	var absent time.Duration
@@ -178,9 +180,10 @@ func (a deletedAdmin) undelete(ctx context.Context, c admin.DeletedSelector) (in
 		return out, admin.Errorf(admin.CodeRefused, "vhost '%s' exists again. Delete the new one and then undelete with --id %d, or undelete "+
 			"the old queues into it one by one; 'rabbitmqctl list_deleted --vhost' lists them", c.VHost, found[0].tombstone.ID)
 	}
-	if err != nil {
+	if err != nil || review.DryRun {
 		return out, refusal(err)
 	}
+	a.recordUndeletion(ctx, c, out)
 	if len(found) > 1 {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("this was the newest of %d deletions of that name; "+
 			"'rabbitmqctl list_deleted' shows the others, and --id chooses one", len(found)))
@@ -188,6 +191,23 @@ func (a deletedAdmin) undelete(ctx context.Context, c admin.DeletedSelector) (in
 	out.AbsentSeconds = max(absent, 0).Seconds()
 	found[0].noteMissing(&out)
 	return out, nil
+}
+
+// recordUndeletion writes an undeletion to the log and the history.
+func (a deletedAdmin) recordUndeletion(ctx context.Context, c admin.DeletedSelector, u info.Undeletion) {
+	messages, what, queue := "an unknown number of", fmt.Sprintf("virtual host '%s'", c.VHost), ""
+	if u.Messages != nil {
+		messages = fmt.Sprint(*u.Messages)
+	}
+	if c.Queue != "" {
+		what, queue = fmt.Sprintf("queue '%s'", c.Queue), u.Name
+	}
+	text := fmt.Sprintf("%s was undeleted with %s messages by %s", what, messages, senderOf(ctx))
+	if u.Renamed {
+		text += fmt.Sprintf(", as '%s'", u.Name)
+	}
+	a.cfg.Log.Info("deletion undone", "node", a.cfg.Node, "vhost", c.VHost, "queue", queue, "change", text, "by", senderOf(ctx))
+	a.addChangeEvent(c.VHost, queue, text)
 }
 
 // noteMissing adds to the outcome of an undeletion how many of the deleted messages have not returned.
@@ -203,9 +223,13 @@ func (d deletion) noteMissing(out *info.Undeletion) {
 	}
 }
 
-func (a deletedAdmin) undeleteOne(ctx context.Context, d deletion) (info.Undeletion, error) {
+func (a deletedAdmin) undeleteOne(ctx context.Context, d deletion) (out info.Undeletion, err error) {
 	if d.queue == nil {
-		return a.n.Masters.UndeleteVhost(ctx, d.tombstone)
+		err = a.carryOut(ctx, &state.UndeleteVhost{Tombstone: d.tombstone.ID}, func() (err error) {
+			out, err = a.n.Masters.UndeleteVhost(ctx, d.tombstone)
+			return err
+		})
+		return out, err
 	}
 	plan, err := a.n.Masters.PlanUndeletion(ctx, d.tombstone, d.queue)
 	if err != nil {
@@ -220,7 +244,11 @@ func (a deletedAdmin) undeleteOne(ctx context.Context, d deletion) (info.Undelet
 			return info.Undeletion{}, admin.Errorf(admin.CodeDenied, "%v", err)
 		}
 	}
-	return a.n.Masters.UndeleteQueue(ctx, plan)
+	err = a.carryOut(ctx, plan.Command, func() (err error) {
+		out, err = a.n.Masters.UndeleteQueue(ctx, plan)
+		return err
+	})
+	return out, err
 }
 
 func (a deletedAdmin) forget(ctx context.Context, c admin.DeletedSelector) (rows []info.DeletedObject, _ error) {

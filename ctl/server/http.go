@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/amqpclient"
+	"warren/metadata/state"
 )
 
 // webNode is a node as the HTTP API sees it.
@@ -53,6 +54,19 @@ func (n *webNode) LogIn(ctx context.Context, l admin.Login) (*rights.Principal, 
 		return nil, err
 	}
 	return n.a.principal(ctx, l)
+}
+
+// CarryOut implements management.Node.
+func (n *webNode) CarryOut(ctx context.Context, cmd state.Command, do func() error) error {
+	var failure error // an error of do stays as it is
+	err := n.a.carryOut(ctx, cmd, func() error {
+		failure = do()
+		return failure
+	})
+	if failure != nil {
+		return failure
+	}
+	return accessRefusal(err)
 }
 
 // Budget implements management.Node.

@@ -11,6 +11,7 @@ import (
 	"warren/ctl/definitions/check"
 	"warren/ctl/definitions/configured"
 	"warren/ctl/definitions/export"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/cluster/proposer"
 	"warren/metadata/state"
@@ -92,14 +93,21 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 			return r, fmt.Errorf("nothing was imported: %w", err)
 		}
 		// NoRoom means that the file needs more memory than the node allows, so nothing of it is imported.
-		if dryRun || r.NoRoom || r.Report.Refused > 0 && !o.SkipRefused {
+		if r.NoRoom || (r.Report.Refused > 0 && !o.SkipRefused) {
 			return r, nil
 		}
-		err = a.proposeAtomically(ctx, append(r.Commands, more...))
+		effects, proceed, err := a.reviewImport(ctx, r.Commands, dryRun, o)
+		r.Report.Effects = effects
+		if proceed {
+			err = a.proposeAtomically(ctx, append(r.Commands, more...))
+		} else if err == nil || admin.CodeOf(err) == admin.CodeUnaccepted {
+			return r, err
+		}
 		var refused *state.Error
 		switch {
 		case err == nil:
 			r.Report.Imported = true
+			a.report(ctx, "import definitions", effects)
 			return r, a.grantCreator(ctx, vhosts, r.Commands)
 		case errors.As(err, &refused) && refused.Code != state.CodePattern && attempt < importAttempts:
 			continue // the metadata have changed since the check
@@ -110,6 +118,19 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 		}
 		return r, fmt.Errorf("nothing was imported: %w", err)
 	}
+}
+
+// reviewImport is review for the commands of an import. An adoption gets no plan, since it brings the old cluster's own definitions.
+func (a definitionAdmin) reviewImport(ctx context.Context, cmds []state.Command, dryRun bool, o check.Options) ([]info.Effect, bool, error) {
+	if len(cmds) == 0 || o.Adopted {
+		return nil, !dryRun, nil
+	}
+	if dryRun {
+		ctx = admin.WithReview(ctx, &admin.Review{DryRun: true})
+	}
+	effects, proceed, err := a.review(ctx, cmds...)
+	// The lines of the import's report name the policies that are passed over, also for the queues that the import declares.
+	return slices.DeleteFunc(effects, func(e info.Effect) bool { return e.Kind == info.EffectPassedOver }), proceed, err
 }
 
 // importDefinitions imports objects as if each were declared on its own. The first refusal is returned as the error.

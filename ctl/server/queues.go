@@ -62,7 +62,11 @@ func (a queueAdmin) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uin
 		return 0, admin.Errorf(admin.CodeRefused, "vhost '%s' is moving, so the queue may have messages and consumers in the old cluster: "+
 			"delete it when the move has ended", d.VHost)
 	}
-	n, counted, err := sessions.DeleteQueue(ctx, q, session.Deletion{By: removalActor(ctx), IfUnused: d.IfUnused, IfEmpty: d.IfEmpty, Permanent: d.ForGood})
+	n, counted := uint64(0), false
+	err = a.carryOut(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Permanent: d.ForGood}, func() (err error) {
+		n, counted, err = sessions.DeleteQueue(ctx, q, session.Deletion{By: removalActor(ctx), IfUnused: d.IfUnused, IfEmpty: d.IfEmpty, Permanent: d.ForGood})
+		return err
+	})
 	switch {
 	case err == nil && !counted && d.TellUncounted:
 		return admin.UnknownCount, nil

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/definitions/check"
 	"warren/ctl/monitor/doctor"
 	"warren/ctl/monitor/why"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/harm"
 	"warren/metadata/forecast"
 	"warren/metadata/state"
 )
@@ -132,7 +132,7 @@ func (a replicaAdmin) policiesPassedOver(q *state.Queue) (sentences []string) {
 	var policies []*state.Policy
 	a.n.View(func(s *state.State) { policies = s.Policies(q.Vhost, false) })
 	for _, p := range policies {
-		reason := check.SkipReason(p, q.Type)
+		reason := harm.SkipReason(p, q.Type)
 		if reason == "" || !p.ApplyTo.Covers(q.Type.PolicyKind()) {
 			continue
 		}

@@ -32,16 +32,3 @@ func TestStandInIsListedOnlyDuringASynchronisation(t *testing.T) {
 		t.Errorf("%v are being synchronised, and wait for an operator: %t", nodes, manual)
 	}
 }
-
-func TestStandInDoesNotChangeTheCountOfSingleCopies(t *testing.T) {
-	q := *withStandIn(t, "")
-	master, _ := q.Member(q.Master)
-	q.Members = []state.Member{master, {Node: "c", State: state.MemberUp, Temporary: true}}
-	if waitsForSyncQueue(&q) {
-		t.Error("a stand-in counts as a mirror that waits for sync_queue")
-	}
-	q.Members = []state.Member{master, {Node: "b", State: state.MemberUp}, {Node: "c", State: state.MemberUp, Temporary: true, AutoSync: true}}
-	if !waitsForSyncQueue(&q) {
-		t.Error("a stand-in that was once synchronised hides a mirror that waits for sync_queue")
-	}
-}

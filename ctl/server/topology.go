@@ -40,11 +40,13 @@ func (a topologyAdmin) handlers() []admin.Handler {
 			return a.propose(ctx, &state.Protect{Vhost: p.VHost, Queue: p.Queue, On: p.On})
 		}),
 		admin.HandleAction(admin.DeleteVHost, func(ctx context.Context, v admin.VHostDeletion) error {
-			err := a.n.DeleteVHost(ctx, &state.DeleteVhost{Name: v.Name, Permanent: v.ForGood}, removalActor(ctx))
-			if err != nil || !v.ForGood {
-				return accessRefusal(err)
-			}
-			return a.forgetRemovedOfVHost(ctx, v.Name, 0)
+			cmd := &state.DeleteVhost{Name: v.Name, Permanent: v.ForGood}
+			return accessRefusal(a.carryOut(ctx, cmd, func() error {
+				if err := a.n.DeleteVHost(ctx, cmd, removalActor(ctx)); err != nil || !v.ForGood {
+					return err
+				}
+				return a.forgetRemovedOfVHost(ctx, v.Name, 0)
+			}))
 		}),
 	}
 }

@@ -2,12 +2,11 @@ package server
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"warren/ctl/admin"
-	"warren/ctl/definitions/check"
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/queues/harm"
 	"warren/metadata/state"
 )
 
@@ -16,29 +15,6 @@ import (
 
 // maxNamedQueues is the largest number of queues that one list in the result of a trial or forecast names.
 const maxNamedQueues = 100
-
-// dryRunCommand returns what a command would change, and the metadata as they would be.
-func (a policyAdmin) dryRunCommand(ctx context.Context, cmd state.Command) ([]state.Change, *state.State, error) {
-	var image *state.Image
-	a.n.View(func(s *state.State) { image = s.Image() })
-	s := image.State()
-	// Some commands must be prepared from the state before they can be applied.
-	if p := state.BeginPreparation(cmd, s); p != nil {
-		var err error
-		if cmd, err = p.Complete(ctx.Err); err != nil {
-			return nil, nil, err
-		}
-	}
-	data, err := state.Encode(cmd, state.Request{})
-	if err != nil {
-		return nil, nil, fmt.Errorf("try a command: %w", err)
-	}
-	result, changes := s.Apply(s.Index()+1, data)
-	if result.Err != nil {
-		return nil, nil, result.Err
-	}
-	return changes, s, nil
-}
 
 // addAffectedQueue counts a queue in a list of affected queues, and names it unless the list is full. to is the node of its new master, if any.
 func addAffectedQueue(all *admin.QueueGroup, q *state.Queue, to string) {
@@ -58,12 +34,13 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 	if err != nil {
 		return out, err
 	}
-	changes, after, err := a.dryRunCommand(ctx, set)
+	before, after, err := a.try(ctx, set)
 	if err != nil {
 		return out, refusal(err)
 	}
-	out.SkippedQueues, out.Warnings = a.passedOverWarnings(&set.Policy), a.warningsOf(ctx, set, changes, after)
-	if unmet, fatal := check.UnmetMirroring(&set.Policy, after.Nodes()); unmet != "" && !fatal { // SkippedQueues has a fatal one
+	summariseEffects(&out, a.judge(ctx, before, after))
+	if unmet, fatal := harm.UnmetMirroring(&set.Policy, after.Nodes()); unmet != "" && !fatal { // SkippedQueues has a fatal one
+		out.Effects = append(out.Effects, info.Effect{Kind: info.EffectNote, Detail: unmet})
 		out.Warnings = append(out.Warnings, unmet)
 	}
 	out.Exchanges = exchangesUnderPolicy(after.Exchanges(t.Policy.VHost), t)
@@ -71,19 +48,13 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 	for _, q := range matches {
 		addAffectedQueue(&out.Matches, q, "")
 	}
-	if out.SingleCopies, err = countSingleCopies(ctx, matches, a.n.Masters.Figures); err != nil {
-		return out, err
-	}
 	var grown []*state.Queue
-	for _, c := range changes {
-		if c.Kind != state.QueueChanged {
-			continue
-		}
-		moved := admin.CopyChanges{VHost: c.Queue.Vhost, Name: c.Queue.Name, Added: nodesNotIn(c.Queue, c.OldQueue), Dropped: nodesNotIn(c.OldQueue, c.Queue)}
+	for _, c := range state.Compare(before, after).Queues {
+		moved := admin.CopyChanges{VHost: c.After.Vhost, Name: c.After.Name, Added: nodesNotIn(c.After, c.Before), Dropped: nodesNotIn(c.Before, c.After)}
 		if len(moved.Added)+len(moved.Dropped) == 0 {
 			continue
 		}
-		if len(c.OldQueue.Members) > 1 && len(c.Queue.Members) == 1 {
+		if len(c.Before.Members) > 1 && len(c.After.Members) == 1 {
 			out.Unmirrored++
 		}
 		out.Added, out.Dropped = out.Added+len(moved.Added), out.Dropped+len(moved.Dropped)
@@ -92,7 +63,7 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 			out.Queues = append(out.Queues, moved)
 		}
 		if len(moved.Added) > 0 {
-			grown = append(grown, c.OldQueue)
+			grown = append(grown, c.Before)
 		}
 	}
 	_, err = a.n.Masters.Figures(ctx, grown, func(_ *state.Queue, f info.Figures) error {
@@ -101,6 +72,37 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 		return nil
 	})
 	return out, err
+}
+
+// tryClearing returns the effects of clearing a policy.
+func (a policyAdmin) tryClearing(ctx context.Context, t admin.PolicyTrial) ([]info.Effect, error) {
+	review := &admin.Review{DryRun: true, Effects: []info.Effect{}}
+	err := a.clearPolicy(admin.WithReview(ctx, review), t.Policy.VHost, t.Policy.Name, t.Operator)
+	return review.Effects, err
+}
+
+// summariseEffects adds the effects to the outcome of a trial, and fills in the fields that repeat them.
+func summariseEffects(out *admin.PolicyOutcome, effects []info.Effect) {
+	const maxNamedSingleCopies = 5
+	out.Effects, out.SingleCopies.Names = append([]info.Effect{}, effects...), []string{}
+	var others []info.Effect
+	for _, e := range effects {
+		switch single := &out.SingleCopies; e.Kind {
+		case info.EffectPassedOver:
+			out.SkippedQueues = append(out.SkippedQueues, e.Detail)
+		case info.EffectUnsynchronised:
+			if e.Messages() == info.UnknownMessages {
+				single.Uncounted += len(e.Objects)
+			} else {
+				single.Queues, single.Messages = single.Queues+len(e.Objects), single.Messages+uint64(e.Messages())
+			}
+			names := append(single.Names, e.Names()...)
+			single.Names = names[:min(len(names), maxNamedSingleCopies)]
+		default:
+			others = append(others, e)
+		}
+	}
+	out.Warnings = admin.Sentences(others, info.Effect.Advice)
 }
 
 // queuesUnderPolicy returns the queues to which the trial's policy applies.

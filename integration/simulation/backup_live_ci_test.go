@@ -26,10 +26,10 @@ func TestRestoredPolicyMeetsALiveQueue(t *testing.T) {
 		refusal, named string
 	}{
 		"overflow": {
-			args: rabbit.Table{"x-max-length": 4}, own: `{"overflow":"reject-publish"}`, restored: letters, refusal: "drop-head",
+			args: rabbit.Table{"x-max-length": 4}, own: `{"overflow":"reject-publish"}`, restored: letters, refusal: "its overflow may drop",
 		},
 		"delivery limit": {args: quorum, restored: `{"delivery-limit":0}`, refusal: "delivery-limit"},
-		"held messages":  {restored: `{"max-length":2}`, held: 3, refusal: "max-length would"},
+		"held messages":  {restored: `{"max-length":2}`, held: 3, refusal: "because of max-length, if consumers"},
 		"held bytes":     {restored: `{"max-length-bytes":20}`, held: 4, refusal: "max-length-bytes"},
 		"stream size":    {args: stream, restored: `{"max-length-bytes":167}`, refusal: "max-length-bytes"},
 		"stream fits":    {args: stream, restored: `{"max-length-bytes":168}`, named: "max-length-bytes becomes 168"},

@@ -129,8 +129,9 @@ func TestAppendPushesNoMessageOut(t *testing.T) {
 
 func TestRestoredPolicyDropsNoLiveMessage(t *testing.T) {
 	for policy, want := range map[string]string{
-		`{"max-length":3}`: "its max-length would drop", `{"max-length-bytes":39}`: "its max-length-bytes would drop",
-		`{"expires":60000}`: "its expires would delete", `{"max-length":5}`: "would push its own 4 out",
+		`{"max-length":3}`:        "would drop 1 message of queue 'q' because of max-length",
+		`{"max-length-bytes":39}`: "of queue 'q' because of max-length-bytes",
+		`{"expires":60000}`:       "would delete up to 4 messages", `{"max-length":5}`: "would push its own 4 out",
 	} {
 		t.Run(policy, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

@@ -262,7 +262,7 @@ func TestAccountHasWhatTargetsRefuse(t *testing.T) {
 
 // The cluster has confirmed delayed messages that are not due yet, and whose queue is still empty.
 func TestRestoredPolicyDropsNoWaitingMessage(t *testing.T) {
-	for pattern, want := range map[string]string{"^q$": "its max-length would drop", "^amq.fanout$": "change the alternate exchange"} {
+	for pattern, want := range map[string]string{"^q$": "its max-length may drop", "^amq.fanout$": "end the route for the unroutable messages"} {
 		t.Run(want, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				b := afterLoss(t, func(n *Node, _ *rabbit.Channel) {
@@ -385,7 +385,7 @@ func (b tool) meetsLiveTarget(t *testing.T, limit int) {
 
 func TestRestoredPolicySparesTheTargetOfMessagesThatWillExpire(t *testing.T) {
 	for definition, want := range map[string]string{
-		`{"max-length":1,"overflow":"reject-publish","dead-letter-exchange":"amq.topic"}`: "may refuse dead letters",
+		`{"max-length":1,"overflow":"reject-publish","dead-letter-exchange":"amq.topic"}`: "its max-length may drop",
 		`{"ha-mode":"all"}`: "change the dead-lettering",
 	} {
 		synctest.Test(t, func(t *testing.T) {

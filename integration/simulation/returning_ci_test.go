@@ -130,7 +130,7 @@ func TestAlterationCountsABacklogThatMayReturn(t *testing.T) {
 			}))
 			return all
 		}
-		says(t, refusals(50), "would drop up to 160 messages: it has 10 now, and 200 messages may still return from "+holder.Name())
+		says(t, refusals(50), "would drop up to 160 messages of queue 'q' because of max-length (it has 10 now, and 200 messages may still return from "+holder.Name())
 		if all := refusals(210); len(all) > 0 {
 			t.Errorf("a limit with room for all messages is refused: %q", all)
 		}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"testing"
 )
 
@@ -86,6 +87,9 @@ func TestCloneSharesNoTable(t *testing.T) {
 	var before []uintptr
 	slicesOf(own, func(f reflect.Value) {
 		f.Set(reflect.MakeSlice(f.Type(), 1, 1))
+		if first := f.Index(0); first.Kind() == reflect.Struct { // a leaf
+			*(**atomic.Bool)(first.FieldByName("shared").Addr().UnsafePointer()) = new(atomic.Bool)
+		}
 		before = append(before, f.Pointer())
 	})
 	slicesOf(reflect.ValueOf(s.Clone()).Elem(), func(f reflect.Value) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"sync/atomic"
 )
 
 // maxLeaf is how many entries a leaf of a largeTable holds at most.
@@ -13,8 +14,28 @@ const maxLeaf = 512
 
 // largeTable is an ordered map for objects of which there may be a million: a change moves the entries of one leaf, not of the whole table.
 type largeTable[K cmp.Ordered, V any] struct {
-	leaves []table[K, V] // ascending; none is empty
+	leaves []leaf[K, V] // ascending; none is empty
 	size   int
+}
+
+// leaf is a part of a largeTable. The clones of a state share a leaf until one of them changes it, so a clone costs little.
+type leaf[K cmp.Ordered, V any] struct {
+	table[K, V]
+	// shared is set once a clone has the leaf too. Such a leaf never changes again. The flag is atomic, because the readers of a state may
+	// clone it at the same time.
+	shared *atomic.Bool
+}
+
+func newLeaf[K cmp.Ordered, V any](keys []K, vals []V) leaf[K, V] {
+	return leaf[K, V]{table[K, V]{keys, vals}, new(atomic.Bool)}
+}
+
+// largeOwnLeaf returns a leaf's table for a change. It first replaces a shared leaf with a copy.
+func largeOwnLeaf[K cmp.Ordered, V any](t *largeTable[K, V], i int) *table[K, V] {
+	if l := t.leaves[i]; l.shared.Load() {
+		t.leaves[i] = newLeaf(slices.Clone(l.keys), slices.Clone(l.vals))
+	}
+	return &t.leaves[i].table
 }
 
 // largeLeaf returns the index of the leaf that holds k, or would hold it. The table must not be empty.
@@ -27,23 +48,23 @@ func largeGet[K cmp.Ordered, V any](t *largeTable[K, V], k K) (v V, ok bool) {
 	if t.size == 0 {
 		return v, false
 	}
-	return tableGet(&t.leaves[largeLeaf(t, k)], k)
+	return tableGet(&t.leaves[largeLeaf(t, k)].table, k)
 }
 
 // largePut sets the value of a key, and splits a leaf that has grown beyond maxLeaf.
 func largePut[K cmp.Ordered, V any](t *largeTable[K, V], k K, v V) {
 	if t.size == 0 {
-		t.leaves, t.size = []table[K, V]{{keys: []K{k}, vals: []V{v}}}, 1
+		t.leaves, t.size = []leaf[K, V]{newLeaf([]K{k}, []V{v})}, 1
 		return
 	}
 	i := largeLeaf(t, k)
-	l := &t.leaves[i]
+	l := largeOwnLeaf(t, i)
 	before := len(l.keys)
 	tablePut(l, k, v)
 	t.size += len(l.keys) - before
 	if len(l.keys) > maxLeaf {
 		const half = maxLeaf / 2
-		upper := table[K, V]{keys: slices.Clone(l.keys[half:]), vals: slices.Clone(l.vals[half:])}
+		upper := newLeaf(slices.Clone(l.keys[half:]), slices.Clone(l.vals[half:]))
 		l.keys, l.vals = slices.Clone(l.keys[:half]), slices.Clone(l.vals[:half])
 		t.leaves = slices.Insert(t.leaves, i+1, upper)
 	}
@@ -55,7 +76,7 @@ func largeDel[K cmp.Ordered, V any](t *largeTable[K, V], k K) {
 		return
 	}
 	i := largeLeaf(t, k)
-	l := &t.leaves[i]
+	l := largeOwnLeaf(t, i)
 	before := len(l.keys)
 	tableDel(l, k)
 	t.size -= before - len(l.keys)
@@ -83,7 +104,7 @@ func largeRuns[K cmp.Ordered, V any](t *largeTable[K, V], prefix K, each func([]
 	}
 	first := largeLeaf(t, prefix)
 	for i := first; i < len(t.leaves); i++ {
-		run := tableRun(&t.leaves[i], prefix)
+		run := tableRun(&t.leaves[i].table, prefix)
 		if len(run) == 0 && i > first {
 			return
 		}
@@ -121,15 +142,16 @@ func tableUnshare[K cmp.Ordered, V any](t *table[K, V]) {
 	t.keys, t.vals = slices.Clone(t.keys), slices.Clone(t.vals)
 }
 
-// largeUnshare gives the table memory of its own, so that a change does not reach the table that it was copied from.
+// largeUnshare gives the table a list of leaves of its own, and marks the leaves as shared, so that a change of this table or of the one that it
+// was copied from does not reach the other.
 func largeUnshare[K cmp.Ordered, V any](t *largeTable[K, V]) {
 	t.leaves = slices.Clone(t.leaves)
-	for i := range t.leaves {
-		tableUnshare(&t.leaves[i])
+	for _, l := range t.leaves {
+		l.shared.Store(true)
 	}
 }
 
-// Clone returns a state with the same content, to which commands may be applied while s is read. The records are shared.
+// Clone returns a state with the same content, to which commands may be applied while s is read, and the reverse. The records are shared.
 func (s *State) Clone() *State {
 	c := *s
 	tableUnshare(&c.nodes)

@@ -11,21 +11,26 @@ import (
 func Try(before *State, check func() error, cmds ...Command) (*State, error) {
 	after := before.Clone()
 	for _, cmd := range cmds {
-		if p := BeginPreparation(cmd, after); p != nil {
-			var err error
-			if cmd, err = p.Complete(check); err != nil {
-				return nil, err
-			}
-		}
-		data, err := Encode(cmd, Request{})
-		if err != nil {
-			return nil, fmt.Errorf("try a command: %w", err)
-		}
-		if result, _ := after.Apply(after.Index()+1, data); result.Err != nil {
-			return nil, result.Err
+		if err := after.TryInPlace(check, cmd); err != nil {
+			return nil, err
 		}
 	}
 	return after, nil
+}
+
+// TryInPlace is [Try] for one command on a state that belongs to the caller. A refused command changes nothing.
+func (s *State) TryInPlace(check func() error, cmd Command) (err error) {
+	if p := BeginPreparation(cmd, s); p != nil {
+		if cmd, err = p.Complete(check); err != nil {
+			return err
+		}
+	}
+	data, err := Encode(cmd, Request{})
+	if err != nil {
+		return fmt.Errorf("try a command: %w", err)
+	}
+	result, _ := s.Apply(s.Index()+1, data)
+	return result.Refusal()
 }
 
 // Difference holds the records of one object in two states. Before is nil for a new object, and After for one that is gone.
@@ -63,19 +68,21 @@ func Compare(before, after *State) Differences {
 }
 
 // asLeaves returns a table in the form of the leaves of a largeTable, of which none is empty.
-func asLeaves[V any](t table[string, V]) []table[string, V] {
+func asLeaves[V any](t table[string, V]) []leaf[string, V] {
 	if len(t.keys) == 0 {
 		return nil
 	}
-	return []table[string, V]{t}
+	return []leaf[string, V]{{table: t}}
 }
 
 // differing merges two ordered tables, and returns the entries that are in only one of them or have different records.
-func differing[K cmp.Ordered, R any](before, after []table[K, *R]) (all []Difference[R]) {
+func differing[K cmp.Ordered, R any](before, after []leaf[K, *R]) (all []Difference[R]) {
 	var i, j int // the positions in the first leaves
 	for len(before) > 0 || len(after) > 0 {
 		var d Difference[R]
 		switch {
+		case len(before) > 0 && len(after) > 0 && i == j && before[0].shared != nil && before[0].shared == after[0].shared:
+			i, j = len(before[0].keys), len(after[0].keys) // both tables have this very leaf
 		case len(before) > 0 && len(after) > 0 && (before[0].vals[i] == after[0].vals[j] || before[0].keys[i] == after[0].keys[j]):
 			d = Difference[R]{before[0].vals[i], after[0].vals[j]}
 			i, j = i+1, j+1

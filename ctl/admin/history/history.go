@@ -90,13 +90,14 @@ const (
 	Detour             Kind = "detour"      // a link between two nodes goes through a third, or is direct again
 	Messages           Kind = "messages"    // messages were moved, deleted or purged, or deleted with their queue
 	Heartbeats         Kind = "heartbeats"  // a client has missed heartbeats, and was closed
+	Change             Kind = "change"      // an operator has altered or undeleted a queue, or has made a change that causes a loss
 )
 
 // Kinds are all kinds.
 func Kinds() []Kind {
 	return []Kind{
 		NodeUp, NodeDown, Maintenance, Promotion, Loss, QueueDown, QueueUp, MirrorJoined, MirrorSynchronised, MirrorDropped, PolicyChange, Alarm,
-		QueueDeleted, Pause, Bridge, VHostDeleted, Certificate, Detour, Messages, MessagesInDoubt, Heartbeats, Return,
+		QueueDeleted, Pause, Bridge, VHostDeleted, Certificate, Detour, Messages, MessagesInDoubt, Heartbeats, Return, Change,
 	}
 }
 

@@ -71,7 +71,11 @@ func (l *Log) LastLoss(node string) (at int64) {
 
 // routine reports whether an event is of a kind that occurs by the thousand, and does not characterise an incident.
 func (e Event) routine() bool {
-	return e.Kind == MirrorJoined || e.Kind == MirrorSynchronised || e.Kind == MirrorDropped || e.Kind == Messages || e.Kind == Heartbeats
+	switch e.Kind {
+	case MirrorJoined, MirrorSynchronised, MirrorDropped, Messages, Heartbeats, Change:
+		return true
+	}
+	return false
 }
 
 // trim reduces the log to its limit, keeping the newest events. Routine events get half of the room, or more if the others leave it.

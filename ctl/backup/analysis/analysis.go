@@ -26,6 +26,17 @@ type Cluster struct {
 	// Figures asks the masters of the queues for their figures, and calls row for each queue. If a master does not answer, the figures are
 	// not Known.
 	Figures func(ctx context.Context, queues []*state.Queue, row func(*state.Queue, info.Figures) error) (bool, error)
+	// Effects is harm.Effects with the figures of the masters.
+	Effects func(ctx context.Context, before, after *state.State) []info.Effect
+}
+
+// stateAfter returns the metadata as they are once the commands of a restore are executed.
+func stateAfter(ctx context.Context, before *state.State, r check.Result) (*state.State, error) {
+	all, err := state.NewImport(r.Commands)
+	if err != nil {
+		return nil, err
+	}
+	return state.Try(before, ctx.Err, all)
 }
 
 // Analyse checks a request to define objects. It returns the answer, and the commands that create the objects which the cluster accepts.
@@ -52,7 +63,7 @@ func (c Cluster) Analyse(
 	// reached.
 	var after *state.State
 	if err == nil && (d.Survey || len(d.Senders)+len(origins) > 0) {
-		after, err = check.StateAfter(r, now, ctx.Err)
+		after, err = stateAfter(ctx, now.State(), r)
 	}
 	if err != nil {
 		return out, nil, err

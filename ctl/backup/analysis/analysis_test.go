@@ -10,6 +10,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/catalog"
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/queues/harm"
 	"warren/metadata/base/must"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -52,6 +53,11 @@ func analyse(t *testing.T, s *state.State, to info.Figures, policies ...admin.De
 		}
 		return true, nil
 	}
+	c.Effects = func(_ context.Context, before, after *state.State) []info.Effect {
+		return harm.Effects(before, after, func(q *state.Queue) info.Figures {
+			return map[string]info.Figures{"from": {Known: true}, "to": to}[q.Name]
+		})
+	}
 	out, _, err := c.Analyse(t.Context(), s.Image(), request)
 	must.Succeed(t, err)
 	return out
@@ -64,11 +70,11 @@ func TestPolicyThatEndangersMessagesIsRefused(t *testing.T) {
 		figures    info.Figures
 		want       string
 	}{
-		{`"max-length":4`, five, "its max-length would drop"},
+		{`"max-length":4`, five, "would drop 1 message of queue 'to' because of max-length"},
 		{`"max-length":5`, five, ""},
-		{`"max-length":5`, info.Figures{}, "its max-length would drop"},
+		{`"max-length":5`, info.Figures{}, "would drop an unknown number of messages"},
 		{`"max-length":4,"overflow":"reject-publish"`, five, ""},
-		{`"expires":1000`, five, "its expires would delete"},
+		{`"expires":1000`, five, "would delete up to 5 messages"},
 		{`"expires":1000`, info.Figures{Known: true}, ""},
 	} {
 		out := analyse(t, metadata(t), c.figures, policyFor("to", c.definition))

@@ -11,6 +11,7 @@ import (
 	"warren/ctl/backup/catalog"
 	"warren/ctl/definitions/check"
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/harm"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -30,7 +31,7 @@ func (c Cluster) checkRestore(ctx context.Context, objects []catalog.Object, now
 		if len(t.policies) == 0 && len(withheld) == 0 || t.isEmpty() {
 			return r, nil
 		}
-		if err := c.tryPolicies(ctx, &t, r, now); err != nil {
+		if err := c.tryPolicies(ctx, &t, r); err != nil {
 			return r, err
 		}
 		if len(t.harms) == 0 {
@@ -87,40 +88,75 @@ func (t *policyTrial) isEmpty() bool {
 	return len(t.before.Queues()) == 0 && !slices.ContainsFunc(t.before.Vhosts(), hasPolicy)
 }
 
-// tryPolicies finds the harms of the new policies. It judges each queue whose settings change by the messages that the queue holds. Delayed
-// messages and pending dead letters (waiting) may later reach any queue of their virtual host, so such a queue is also judged with empty
-// figures, which stand for any number of messages.
-func (c Cluster) tryPolicies(ctx context.Context, t *policyTrial, r check.Result, now *state.Image) (err error) {
-	if t.after, err = check.StateAfter(r, now, ctx.Err); err != nil {
+// tryPolicies finds the harms of the new policies: the losses among their effects, and the risks for messages that arrive or fail later.
+// An idle queue, which has neither messages nor consumers, may lose its copies and routes.
+func (c Cluster) tryPolicies(ctx context.Context, t *policyTrial, r check.Result) (err error) {
+	if t.after, err = stateAfter(ctx, t.before, r); err != nil {
 		return err
 	}
 	if t.intended == nil { // the first trial still has all policies
 		t.intended = t.after
 	}
 	var changed []*state.Queue
-	for _, q := range t.after.Queues() {
-		if was, exists := t.before.QueueByID(q.ID); exists && !slices.Equal(was.Effective, q.Effective) {
-			changed = append(changed, was)
+	for _, d := range state.Compare(t.before, t.after).Queues {
+		if d.Before != nil && !slices.Equal(d.Before.Effective, d.After.Effective) {
+			changed = append(changed, d.Before)
 		}
 	}
 	waiting, err := c.waitingMessages(ctx, t.before)
 	if err != nil {
 		return err
 	}
-	t.findLostAlternates(waiting)
-	_, err = c.Figures(ctx, changed, func(was *state.Queue, figures info.Figures) error {
+	idle := map[[2]string]bool{}
+	_, err = c.Figures(ctx, changed, func(was *state.Queue, f info.Figures) error {
 		q, _ := t.after.QueueByID(was.ID)
-		if how := harm.PolicyEffects(t.before, was, q, figures); how != "" {
+		inUse := harm.MayHoldMessages(was, f) || f.Consumers > 0
+		idle[[2]string{q.Vhost, q.Name}] = !inUse && waiting[q.Vhost] == ""
+		if how := laterRisk(was, q, !f.Known); how != "" && inUse {
 			t.recordHarm(was, q, fmt.Sprintf("%s of queue %q, which is in the cluster already", how, q.Name))
-		} else if how := harm.PolicyEffects(t.before, was, q, info.Figures{}); how != "" && waiting[q.Vhost] != "" {
+		} else if how := laterRisk(was, q, true); how != "" && waiting[q.Vhost] != "" {
 			t.recordHarm(was, q, fmt.Sprintf("%s of queue %q, %s", how, q.Name, mayReachClause(waiting[q.Vhost])))
 		}
 		return nil
 	})
+	for _, e := range c.Effects(ctx, t.before, t.after) {
+		e.Objects = slices.DeleteFunc(e.Objects, func(o info.AffectedObject) bool {
+			return e.ObjectType != "exchange" && idle[[2]string{e.VHost, o.Name}]
+		})
+		for p, i := range t.policies {
+			if e.Kind.IsLoss() && len(e.Objects) > 0 && harm.IsCausedBy(e, p[1], p[2], p[0] == catalog.OperatorPolicy) {
+				t.harms[i] = e.Predicted()
+			}
+		}
+	}
 	if len(t.harms) == 0 && t.intended != t.after { // the two differ once a policy is held back
 		t.findFallbackHarms()
 	}
 	return err
+}
+
+// laterRisk names a change of a queue's settings that removes no message at once, and so is no loss for an operator who asks for it. A restore
+// must not make such a change unasked. With arriving, any number of further messages may reach the queue.
+func laterRisk(was, q *state.Queue, arriving bool) string {
+	keys := harm.StricterLimits(was, q)
+	if !arriving { // the effects have the present messages beyond these limits, and a new time to live applies only to later messages
+		keys = slices.DeleteFunc(keys, func(key string) bool { return strings.HasPrefix(key, "max-length") || key == "message-ttl" })
+	}
+	switch {
+	case len(keys) > 0:
+		return fmt.Sprintf("its %s may drop messages", keys[0])
+	case harm.ChangesDeadLetters(declare.SettingsFromRecord(was).DeadLetters, declare.SettingsFromRecord(q).DeadLetters):
+		return "it would change the dead-lettering"
+	case !q.Type.ByMajority() && was.Mirrored() && !keepsMirrors(was.Effective.HA(), q.Effective.HA()):
+		return "it would weaken the mirroring"
+	}
+	return ""
+}
+
+// keepsMirrors reports whether a mirrored queue stays mirrored, and keeps its nodes if the new policy lists nodes.
+func keepsMirrors(had, has policy.HA) bool {
+	leftOut := func(node string) bool { return !slices.Contains(has.Nodes, node) }
+	return has.Mode != "" && (has.Mode != "nodes" || (had.Mode == "nodes" && !slices.ContainsFunc(had.Nodes, leftOut)))
 }
 
 // findFallbackHarms blames the policies that apply to a queue only because a milder one is held back.
@@ -130,8 +166,8 @@ func (t *policyTrial) findFallbackHarms() {
 		if !exists {
 			continue
 		}
-		if how := harm.DroppingSetting(meant, q, info.Figures{}); how != "" {
-			t.recordHarm(meant, q, fmt.Sprintf("%s of queue %q, in place of a policy that is held back", how, q.Name))
+		if keys := harm.StricterLimits(meant, q); len(keys) > 0 {
+			t.recordHarm(meant, q, fmt.Sprintf("its %s may drop messages of queue %q, in place of a policy that is held back", keys[0], q.Name))
 		}
 	}
 }

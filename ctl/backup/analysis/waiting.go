@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"warren/ctl/backup/catalog"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/declare"
 	"warren/metadata/state"
@@ -35,24 +34,4 @@ func (c Cluster) waitingMessages(ctx context.Context, s *state.State) (map[strin
 
 func mayReachClause(queue string) string {
 	return fmt.Sprintf("which the messages that wait in queue %q may reach", queue)
-}
-
-// findLostAlternates records a harm for each new policy that removes or changes an alternate exchange given by a present policy, in a
-// virtual host with waiting messages.
-func (t *policyTrial) findLostAlternates(waiting map[string]string) {
-	const key = "alternate-exchange"
-	for vhost, queue := range waiting {
-		for _, was := range t.before.Exchanges(vhost) {
-			x, exists := t.after.Exchange(vhost, was.Name)
-			before, had := was.Effective.String(key)
-			if !exists || !had {
-				continue
-			}
-			now, _ := x.Effective.String(key)
-			if i, isNew := t.policies[[3]string{catalog.Policy, vhost, x.Policy}]; isNew && now != before {
-				t.harms[i] = fmt.Sprintf("it would change the alternate exchange of exchange %q, %s",
-					x.Name, mayReachClause(queue))
-			}
-		}
-	}
 }

@@ -81,7 +81,7 @@ func TestLines(t *testing.T) {
 				"ignored: policy 'p' in vhost '/': it puts mirrors on old2, which this cluster does not have (say which nodes take their place: --map-node old2=NAME)"}},
 		{"a queue that differs", `{"queues":[{"name":"there","vhost":"/","durable":true,"arguments":{"x-max-length":5}}]}`, Options{}, []string{
 			"ignored: queue 'there' in vhost '/': it exists with other properties, and stays as it is: inequivalent arg 'x-max-length' for queue 'there' in vhost '/': " +
-				"received the value '5' of type 'long' but current is none (delete it first if it should be as in the file)"}},
+				"received the value '5' of type 'long' but current is none ('rabbitmqctl alter_queue' or 'warren apply' changes a queue in place)"}},
 		{"a user that differs", `{"users":[{"name":"guest","password":"guest","tags":"administrator"},{"name":"guest","password":"other","tags":""}]}`, Options{}, []string{
 			"changed: user 'guest': it exists, and gets the imported password and tags"}},
 		{"a limit without a number", `{"users":[{"name":"u","limits":{"max-connections":null}},{"name":"v","limits":[]}]}`, Options{}, []string{

@@ -166,22 +166,6 @@ func explainRestore(err error) (reason, cure string) {
 	return reason, "delete what is in its way"
 }
 
-// StateAfter returns the metadata as they are once a result's commands are executed. A restore uses that state to predict how the restored
-// policies and bindings will treat the messages.
-func StateAfter(r Result, now *state.Image, interrupted func() error) (*state.State, error) {
-	trial := state.NewTrial(now)
-	all, err := state.NewImport(r.Commands)
-	if err != nil {
-		return nil, err
-	}
-	// BeginPreparation and Complete match the names in the commands against the policies, which must be done before the commands are applied.
-	matched, err := state.BeginPreparation(all, trial.State()).Complete(interrupted)
-	if err == nil {
-		_, err = trial.Do(matched)
-	}
-	return trial.State(), err
-}
-
 // NoteShortQueues adds a line to a result's report for each policy whose queues have fewer copies than ha-min-in-sync asks for, as after a
 // restore into a smaller cluster.
 func NoteShortQueues(r *Result, queues []*state.Queue) {

@@ -97,7 +97,11 @@ func (c *checker) noteExisting(o object, err error) {
 	}
 	reason, _ := explain(err)
 	c.out.Differing = append(c.out.Differing, o.String())
-	c.noteIgnored(o.String(), "it exists with other properties, and stays as it is: "+reason, "delete it first if it should be as in the file")
+	remedy := "'rabbitmqctl alter_queue' or 'warren apply' changes a queue in place"
+	if o.kind == state.KindExchange {
+		remedy = "an exchange cannot be changed; correct the file, or give the new exchange another name"
+	}
+	c.noteIgnored(o.String(), "it exists with other properties, and stays as it is: "+reason, remedy)
 }
 
 // noteIfRefused records an object as left out if err is not nil, so that its bindings are skipped too. It returns err.

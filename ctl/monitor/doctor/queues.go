@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/definitions/check"
 	"warren/ctl/monitor/health"
 	"warren/ctl/monitor/why"
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/queues/harm"
 	"warren/metadata/state"
 )
 
@@ -246,7 +246,7 @@ func (e *examination) checkPolicies() {
 	for _, p := range e.Policies {
 		e.uselessPolicy(p)
 		e.missingUpstream(p)
-		sentence, fatal := check.UnmetMirroring(p, e.Outlook.Nodes)
+		sentence, fatal := harm.UnmetMirroring(p, e.Outlook.Nodes)
 		if sentence == "" {
 			continue
 		}
@@ -265,7 +265,7 @@ func (e *examination) checkPolicies() {
 
 // uselessPolicy reports a policy that applies to no queue, because no type of queue supports all of its keys.
 func (e *examination) uselessPolicy(p *state.Policy) {
-	reasons := check.SkipWarnings(p, nil)
+	reasons := harm.SkipWarnings(p, nil, true)
 	if len(reasons) == 0 {
 		return
 	}

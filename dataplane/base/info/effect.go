@@ -19,9 +19,10 @@ const (
 	EffectDrops EffectKind = "drops"
 	// EffectDeletes means that a queue with messages or consumers is deleted, or will expire.
 	EffectDeletes EffectKind = "deletes"
-	// EffectCopies means that a queue gets fewer copies, or weaker rules for confirms, synchronisation or promotion.
+	// EffectCopies means that a queue gets fewer copies, weaker rules for confirms, synchronisation or promotion, or other settings
+	// from a policy because its type changes.
 	EffectCopies EffectKind = "copies"
-	// EffectRoutes means that a route for dead letters, an alternate exchange, a federation link, a shovel or a binding ends.
+	// EffectRoutes means that a route for dead letters, an alternate exchange, a federation link or the bindings of an exchange end.
 	EffectRoutes EffectKind = "routes"
 	// EffectLockout means that the user who makes the change loses access.
 	EffectLockout EffectKind = "lockout"
@@ -56,7 +57,8 @@ type Undo string
 
 // The ways to bring messages back.
 const (
-	UndoReplay        Undo = "replay"         // replay the queue's removed messages
+	UndoReplay        Undo = "replay"         // replay the messages that a length limit has removed
+	UndoReplayExpired Undo = "replay-expired" // replay the expired messages
 	UndoUndelete      Undo = "undelete"       // undelete the queue
 	UndoUndeleteVHost Undo = "undelete-vhost" // undelete the virtual host
 )
@@ -105,6 +107,21 @@ func (e Effect) Messages() (total int64) {
 	return total
 }
 
+// MergeEffects joins the effects that differ only in their objects.
+func MergeEffects(effects []Effect) (merged []Effect) {
+	positions := map[string]int{}
+	for _, e := range effects {
+		objects := e.Objects
+		e.Objects = nil
+		key := fmt.Sprintf("%#v", e)
+		if _, known := positions[key]; !known {
+			positions[key], merged = len(merged), append(merged, e)
+		}
+		merged[positions[key]].Objects = append(merged[positions[key]].Objects, objects...)
+	}
+	return merged
+}
+
 // Names returns the names of the effect's objects.
 func (e Effect) Names() []string {
 	names := make([]string, len(e.Objects))
@@ -120,8 +137,27 @@ func (e Effect) String() string { return e.sentence(e.Verb + "s") }
 // Predicted returns the sentence for a change that is only tried, or refused.
 func (e Effect) Predicted() string { return e.sentence("would " + e.Verb) }
 
+// Advice returns the predicted sentence with the remedy.
+func (e Effect) Advice() string { return e.WithRemedy(e.Predicted()) }
+
+// OmittedEffects returns the sentence that stands for the effects for which a report has no room.
+func OmittedEffects(effects []Effect) string {
+	return fmt.Sprintf("%d more effects are not shown, of which %d are losses", len(effects), len(Accepted{}.Unaccepted(effects)))
+}
+
+// WithRemedy appends the effect's Remedy, if it has one, to one of its sentences.
+func (e Effect) WithRemedy(sentence string) string {
+	if e.Remedy == "" {
+		return sentence
+	}
+	return sentence + "; " + e.Remedy
+}
+
 func (e Effect) sentence(verb string) string {
 	objects := someNames(e.ObjectType, e.Names())
+	if len(e.Objects) == 0 {
+		return e.Detail
+	}
 	if e.Verb == "" {
 		return objects + ": " + e.Detail
 	}

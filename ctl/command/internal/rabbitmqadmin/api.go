@@ -97,7 +97,9 @@ func (a *api) call(verb, path, body string) (string, error) {
 	}
 	defer answer.Body.Close()
 	if warning, err := url.PathUnescape(answer.Header.Get("Warren-Warning")); err == nil && warning != "" {
-		_, _ = fmt.Fprintln(a.warnings, "Warning:", format.Escape(warning)) // there is nowhere to report a failed write
+		for line := range strings.SplitSeq(warning, "\n") {
+			_, _ = fmt.Fprintln(a.warnings, "Warning:", format.Escape(line)) // there is nowhere to report a failed write
+		}
 	}
 	text, err := io.ReadAll(answer.Body)
 	switch {

@@ -10,11 +10,11 @@ import (
 	"warren/metadata/state"
 )
 
-// Settings lists the queue's effective settings before and after the alteration, as its arguments and policies together give them. A
+// Settings lists a queue's effective settings in two of its records, as its arguments and policies together give them. A
 // setting that the queue has neither before nor after is left out.
-func (a Alteration) Settings() (all []info.SettingChange) {
-	after := effectiveSettings(a.After, a.Nodes)
-	for i, before := range effectiveSettings(a.Before, a.Nodes) {
+func Settings(was, now *state.Queue, nodes []*state.Node) (all []info.SettingChange) {
+	after := effectiveSettings(now, nodes)
+	for i, before := range effectiveSettings(was, nodes) {
 		if before.value != "" || after[i].value != "" {
 			all = append(all, info.SettingChange{Name: before.name, Before: before.value, After: after[i].value})
 		}

@@ -1,6 +1,7 @@
 package queueadmin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,16 +10,14 @@ import (
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/bridge/protected"
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/broker/queues/deadletter"
 	"warren/dataplane/broker/queues/harm"
-	"warren/dataplane/exchange/loss"
 	"warren/dataplane/queue"
 	"warren/metadata/base/retry"
 	"warren/metadata/state"
 )
 
 // This file plans and carries out an operator's change to a queue's declaration. The queue keeps its former declarations, which clients may
-// go on using, until an alteration with Finish removes them. Package harm judges from the gathered facts what a change would lose.
+// go on using, until an alteration with Finish removes them. Package harm finds what a change would lose.
 
 const (
 	// applyTimeout is how long a master may take to serve by a new declaration. A handover waits up to 30 seconds for its receipts.
@@ -30,22 +29,17 @@ const (
 // Alteration is an operator's request to change a queue's declaration.
 type Alteration struct {
 	declare.Change
-	// Force and AllowOverflow accept the risks whose refusals name these options.
-	Force, AllowOverflow bool
+	// Accept lists the losses that do not make the plan refuse the change.
+	Accept info.Accepted
 	// Types is what this node's configuration says about types of queues.
 	Types declare.TypeSettings
 }
 
 // draft is the alteration of one queue while it is planned. cmd carries it out, and is nil if the change is not possible.
 type draft struct {
+	queue *state.Queue
 	plan  info.AlterationPlan
 	cmd   *state.AlterQueue
-	facts harm.Alteration
-}
-
-// redeclares reports whether the queue gets another declaration, rather than only losing its former ones.
-func (d *draft) redeclares() bool {
-	return d.cmd != nil && !d.cmd.To.Equal(d.facts.Before.Declaration())
 }
 
 // PlanAlterations says what an alteration would do to each of the queues if all of them were altered, and changes nothing.
@@ -62,7 +56,7 @@ func (m *Masters) Alter(ctx context.Context, q *state.Queue, a Alteration) (plan
 	var committed state.Result
 	err = m.RepeatWhileOutdated(ctx, func() (err error) {
 		d := m.planAlterations(ctx, []*state.Queue{q}, a)[0]
-		plan, q = d.plan, d.facts.Before
+		plan, q = d.plan, d.queue
 		if len(plan.Refusals) == 0 && plan.Changes {
 			committed, err = m.metadata.Propose(ctx, d.cmd)
 		}
@@ -80,56 +74,82 @@ func (m *Masters) Alter(ctx context.Context, q *state.Queue, a Alteration) (plan
 	return plan, err
 }
 
-// planAlterations drafts the alteration of each queue, and judges the drafts together, since the queues may share a dead letter queue.
+// DraftAlteration returns the command that alters a queue of s, which may be a planned state. It returns nil if the queue is as asked already.
+func (m *Masters) DraftAlteration(s *state.State, q *state.Queue, a Alteration) (cmd *state.AlterQueue, err error) {
+	cmd = &state.AlterQueue{Queue: q.ID, Vhost: q.Vhost, Name: q.Name, SeenAltered: q.Altered}
+	if v, exists := s.Vhost(q.Vhost); exists {
+		cmd.SeenPolicies = v.PolicyVersion
+	}
+	if cmd.To, cmd.FormerDeclarations, err = declare.Alter(q, a.Change, a.Types); err == nil {
+		err = obstacleInCluster(s, q, cmd)
+	}
+	if err != nil || (cmd.To.Equal(q.Declaration()) && len(cmd.FormerDeclarations) == len(q.FormerDeclarations)) {
+		return nil, err
+	}
+	return cmd, nil
+}
+
+// planAlterations tries the alterations of all queues on one copy of the metadata, and judges them together, since the queues may share a
+// dead letter queue.
 func (m *Masters) planAlterations(ctx context.Context, queues []*state.Queue, a Alteration) (drafts []*draft) {
-	var changing []*draft
-	var alterations []*harm.Alteration
+	before := m.snapshot()
+	after, figures, changing := before.Clone(), map[uint64]info.Figures{}, map[string]*draft{}
+	var first *draft
 	for _, q := range queues {
-		var d *draft
-		if err := m.RepeatWhileOutdated(ctx, func() (err error) {
-			d, err = m.draftAlteration(ctx, m.latest(q), a)
-			return err
-		}); err != nil {
-			d.cmd, d.plan.Refusals = nil, append(d.plan.Refusals, reasonOf(err))
+		if now, exists := before.QueueByID(q.ID); exists {
+			q = now
 		}
+		d := &draft{queue: q, plan: info.AlterationPlan{
+			Queue: q.Name, Protected: q.Protected, Settings: []info.SettingChange{}, Refusals: []string{}, Warnings: []string{}, Effects: []info.Effect{},
+		}}
 		drafts = append(drafts, d)
-		if d.redeclares() {
-			changing, alterations = append(changing, d), append(alterations, &d.facts)
+		if err := m.tryAlteration(ctx, d, a, after, figures); err != nil {
+			d.cmd, d.plan.Refusals = nil, append(d.plan.Refusals, reasonOf(err))
+		} else if d.cmd != nil {
+			changing[q.Name], first = d, cmp.Or(first, d)
 		}
 	}
-	m.predictOverflow(ctx, alterations)
-	for _, d := range changing {
-		refusals, warnings := d.facts.Evaluate()
-		d.plan.Refusals, d.plan.Warnings = append(d.plan.Refusals, refusals...), append(d.plan.Warnings, warnings...)
+	counting, cancel := context.WithTimeout(ctx, figuresPatience)
+	defer cancel()
+	for _, e := range m.effects(counting, before, after, figures) {
+		for _, o := range e.Objects { // an effect on another queue, such as a dead letter queue, goes into the first plan
+			one := e
+			one.Objects = []info.AffectedObject{o}
+			cmp.Or(changing[o.Name], first).plan.AddEffect(one, a.Accept)
+		}
 	}
 	return drafts
 }
 
-// draftAlteration works out a queue's new declaration, and gathers the facts that concern this queue alone. It returns a
-// draft also with an error.
-func (m *Masters) draftAlteration(ctx context.Context, q *state.Queue, a Alteration) (*draft, error) {
-	d := &draft{
-		plan:  info.AlterationPlan{Queue: q.Name, Protected: q.Protected, Settings: []info.SettingChange{}, Refusals: []string{}, Warnings: []string{}},
-		cmd:   &state.AlterQueue{Queue: q.ID, Vhost: q.Vhost, Name: q.Name, SeenAltered: q.Altered},
-		facts: harm.Alteration{Before: q, Force: a.Force, AllowOverflow: a.AllowOverflow},
+// tryAlteration fills in a draft, and applies its command to the planned state s. It adds the queue's figures if its declaration changes.
+func (m *Masters) tryAlteration(ctx context.Context, d *draft, a Alteration, s *state.State, figures map[uint64]info.Figures) (err error) {
+	q := d.queue
+	if d.cmd, err = m.DraftAlteration(s, q, a); err != nil {
+		return err
 	}
-	var err error
-	if d.cmd.To, d.cmd.FormerDeclarations, err = declare.Alter(q, a.Change, a.Types); err == nil {
-		err = m.preview(ctx, d.cmd, &d.facts)
+	// The metadata refuse a queue that is down, and give the better reason.
+	if d.cmd != nil && !d.cmd.To.Equal(q.Declaration()) && q.Status == state.QueueRunning {
+		if figures[q.ID], err = m.awaitFigures(ctx, q); err != nil {
+			return err
+		}
 	}
-	if err == nil && d.redeclares() {
-		d.facts.Figures, err = m.awaitFigures(ctx, q)
+	if d.cmd != nil {
+		if err := s.TryInPlace(ctx.Err, d.cmd); err != nil {
+			return err
+		}
 	}
-	if err != nil {
-		return d, err
+	now, _ := s.QueueByID(q.ID)
+	if declare.SingleActive(now) && figures[q.ID].ExclusiveConsumerTag != "" {
+		d.plan.Refusals = append(d.plan.Refusals,
+			"it has an exclusive consumer, which a queue with a single active consumer forbids; stop that consumer first")
 	}
-	d.plan.Changes, d.plan.FormerDeclarations = d.redeclares() || len(d.cmd.FormerDeclarations) != len(q.FormerDeclarations), len(d.cmd.FormerDeclarations)
-	d.plan.Settings, d.plan.Warnings = d.facts.Settings(), append(d.plan.Warnings, a.UnknownKeys(q)...)
-	args, _ := declare.Arguments(d.cmd.To.Arguments) // declare.Alter has decoded them
+	d.plan.Changes, d.plan.FormerDeclarations = d.cmd != nil, len(now.FormerDeclarations)
+	d.plan.Settings, d.plan.Warnings = harm.Settings(q, now, s.Nodes()), append(d.plan.Warnings, a.UnknownKeys(q)...)
+	args, _ := declare.Arguments(now.Arguments) // declare.Alter has decoded them
 	if exchange, ok := args["x-dead-letter-exchange"].(string); ok {
 		d.plan.DeadLetterExchange = &exchange
 	}
-	return d, nil
+	return nil
 }
 
 // reasonOf returns the cause of a refusal without the queue's name, which the plan has already.
@@ -142,49 +162,6 @@ func reasonOf(err error) string {
 		return refusal.Detail
 	}
 	return err.Error()
-}
-
-// preview completes the command, and fills in the facts that follow from the metadata. It matches the queue against the policies, as the
-// leader would, to get the queue's record after the alteration.
-func (m *Masters) preview(ctx context.Context, cmd *state.AlterQueue, facts *harm.Alteration) (err error) {
-	var matching *state.Preparation
-	m.metadata.View(func(s *state.State) {
-		if v, exists := s.Vhost(cmd.Vhost); exists {
-			cmd.SeenPolicies, matching = v.PolicyVersion, state.BeginPreparation(cmd, s)
-		}
-		err = obstacleInCluster(s, facts.Before, cmd)
-	})
-	if err != nil {
-		return err
-	}
-	matched, err := matching.Complete(ctx.Err)
-	if err != nil {
-		return err
-	}
-	m.metadata.View(func(s *state.State) {
-		var refusal *state.Error
-		facts.After, refusal = s.PreviewAlter(matched.(*state.AlterQueue))
-		if refusal != nil {
-			err = refusal
-			return
-		}
-		facts.Nodes = s.Nodes()
-		facts.RoutedBefore, facts.RoutedAfter = deadLetterRoutes(s, facts.Before, facts.After)
-	})
-	return err
-}
-
-// deadLetterRoutes reports whether a queue's dead letters have a route before and after an alteration. A route that depends on a message's
-// key or headers counts, unless it replaces one that all messages had. An unchanged route is not examined, because that can be costly.
-func deadLetterRoutes(s *state.State, before, after *state.Queue) (had, has bool) {
-	if letters := declare.SettingsFromRecord(before).DeadLetters; letters == declare.SettingsFromRecord(after).DeadLetters {
-		return letters.On, letters.On
-	}
-	was, _ := deadletter.PredictOutcome(s, before)
-	now, _ := deadletter.PredictOutcome(s, after)
-	// Risks is empty if the dead letters may reach a queue, and Losses is empty if all of them surely do. So the queue has a route
-	// afterwards if its dead letters may reach a queue, unless a route that was sure has become one that depends on keys or headers.
-	return len(was.Risks()) == 0, len(now.Risks()) == 0 && (len(now.Losses) == 0 || len(was.Losses) > 0)
 }
 
 // obstacleInCluster refuses an alteration for which the cluster is not ready.
@@ -211,62 +188,6 @@ func (m *Masters) awaitFigures(ctx context.Context, q *state.Queue) (info.Figure
 			return info.Figures{}, errors.New("its master does not answer, so the effect on its messages is unknown; see 'rabbitmqctl why'")
 		}
 	}
-}
-
-// predictOverflow fills in what becomes of each queue's backlog under its new length limits. The prediction lets each backlog arrive in an
-// empty queue, and follows the excess through the dead letter queues.
-func (m *Masters) predictOverflow(ctx context.Context, alterations []*harm.Alteration) {
-	described := map[uint64]loss.Queue{}
-	arrivals := make([]loss.Arrival, len(alterations))
-	for i, a := range alterations {
-		q := a.After
-		facts := deadletter.DescribeQueue(q.Vhost, declare.SettingsFromRecord(q))
-		arrivals[i].Queue = loss.Name{VHost: q.Vhost, Name: q.Name}
-		if declare.SettingsFromRecord(q).Overflow == queue.DropHead {
-			arrivals[i].Amount = a.Backlog()
-		} else { // no stored message leaves the queue, but the backlog takes the room of other queues' dead letters
-			facts.Current = readyIn(a.Figures)
-		}
-		if len(alterations) > 1 { // the other queues' dead letters may arrive before this queue's limits are raised
-			old := deadletter.DescribeQueue(q.Vhost, declare.SettingsFromRecord(a.Before))
-			facts.MaxLength, facts.MaxBytes = lowerLimit(old.MaxLength, facts.MaxLength), lowerLimit(old.MaxBytes, facts.MaxBytes)
-		}
-		described[q.ID] = *facts
-	}
-	topology := deadletter.TopologyOf(m.metadata.View, func(q *state.Queue) *loss.Queue {
-		facts, known := described[q.ID]
-		if !known {
-			facts = *deadletter.DescribeQueue(q.Vhost, declare.SettingsFromRecord(q))
-			if facts.Limits != (loss.Limits{}) {
-				facts.Current = readyIn(m.figuresOf(ctx, q))
-			}
-			described[q.ID] = facts
-		}
-		return &facts
-	})
-	losses := map[loss.Name][]loss.Loss{}
-	for _, l := range topology.Predict(arrivals...).Losses {
-		losses[l.Origin] = append(losses[l.Origin], l)
-	}
-	for i, a := range alterations {
-		a.Overflow = loss.Outcome{Losses: losses[arrivals[i].Queue], Inflows: topology.Predict(arrivals[i]).Inflows}
-	}
-}
-
-// lowerLimit returns the lower of two limits, where nil is no limit.
-func lowerLimit(a, b *int64) *int64 {
-	if a == nil || (b != nil && *b < *a) {
-		return b
-	}
-	return a
-}
-
-// readyIn returns the messages that count against a queue's length limits. A queue whose figures are not known may be full.
-func readyIn(f info.Figures) loss.Amount {
-	if !f.Known {
-		return loss.Amount{Messages: loss.Unbounded, Bytes: loss.Unbounded}
-	}
-	return loss.Amount{Messages: int64(f.MessagesReady + f.MessagesDelayed), Bytes: int64(f.MessageBytesReady)}
 }
 
 // awaitAltered waits until the master of a queue serves by the alteration with the given Raft index.

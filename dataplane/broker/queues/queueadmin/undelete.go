@@ -9,7 +9,6 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/broker/queues/harm"
 	"warren/metadata/base/bounds"
 	"warren/metadata/base/retry"
 	"warren/metadata/parameter"
@@ -34,12 +33,11 @@ type QueueUndeletion struct {
 	Deleted *state.DeletedQueue
 	// After is the record with which the queue will return.
 	After *state.Queue
-
-	cmd *state.UndeleteQueue
+	// Command carries the plan out.
+	Command *state.UndeleteQueue
 }
 
-// PlanUndeletion chooses the name under which a tombstone's queue returns, and refuses if the policies for that name would drop its
-// messages. It changes nothing. A refusal is a *state.Error.
+// PlanUndeletion chooses the name under which a tombstone's queue returns. It changes nothing. A refusal is a *state.Error.
 func (m *Masters) PlanUndeletion(ctx context.Context, t *state.Tombstone, d *state.DeletedQueue) (plan QueueUndeletion, err error) {
 	q := d.Queue
 	if state.IsHoldingQueue(q.Name) && t.Definitions != nil {
@@ -68,15 +66,11 @@ func (m *Masters) PlanUndeletion(ctx context.Context, t *state.Tombstone, d *sta
 	if err != nil {
 		return plan, err
 	}
-	plan = QueueUndeletion{Deleted: d, cmd: matched.(*state.UndeleteQueue)}
+	plan = QueueUndeletion{Deleted: d, Command: matched.(*state.UndeleteQueue)}
 	var refusal *state.Error
-	m.metadata.View(func(s *state.State) { plan.After, refusal = s.PreviewUndelete(plan.cmd) })
+	m.metadata.View(func(s *state.State) { plan.After, refusal = s.PreviewUndelete(plan.Command) })
 	if refusal != nil {
 		return plan, refusal
-	}
-	if rule := harm.DroppingSetting(q, plan.After, figuresAtDeletion(t)); rule != "" {
-		return plan, cannotUndelete(q, fmt.Sprintf("as '%s', it would get a policy under which %s; "+
-			"set a policy of a higher priority without that key for this name, and try again", cmd.Name, rule))
 	}
 	return plan, nil
 }
@@ -130,19 +124,9 @@ func freeName(s *state.State, q *state.Queue) string {
 	}
 }
 
-// figuresAtDeletion returns the most that a tombstone's queue may hold. The size of the messages is not known.
-func figuresAtDeletion(t *state.Tombstone) info.Figures {
-	const unbounded = 1 << 48
-	f := info.Figures{Known: true, Messages: unbounded, MessageBytes: unbounded}
-	if t.Deletion.Counted {
-		f.Messages = t.Deletion.Messages
-	}
-	return f
-}
-
 // UndeleteQueue carries out a plan, and waits until the queue has a master or cannot get one by itself.
 func (m *Masters) UndeleteQueue(ctx context.Context, plan QueueUndeletion) (info.Undeletion, error) {
-	if _, err := m.metadata.Propose(ctx, plan.cmd); err != nil {
+	if _, err := m.metadata.Propose(ctx, plan.Command); err != nil {
 		return info.Undeletion{}, err
 	}
 	d := plan.Deleted

@@ -23,13 +23,20 @@ func Dependents(s *state.State, vhost, name string) info.ExchangeDependents {
 		}
 	}
 	for _, x := range s.Exchanges(vhost) {
-		if x.Name == name || (len(x.Effective) == 0 && !bytes.Contains(x.Arguments, encoded)) {
-			continue
-		}
-		args, _ := declare.Arguments(x.Arguments)
-		if alternate, named := withPolicy(args, x.Effective)["alternate-exchange"].(string); named && alternate == name {
+		if alternate, named := AlternateOf(x); named && alternate == name && x.Name != name {
 			d.AlternateOf = append(d.AlternateOf, x.Name)
 		}
 	}
 	return d
+}
+
+// AlternateOf returns the alternate exchange that an exchange has from its arguments or its policy.
+func AlternateOf(x *state.Exchange) (name string, named bool) {
+	const key = "alternate-exchange"
+	if len(x.Effective) == 0 && !bytes.Contains(x.Arguments, []byte(key)) {
+		return "", false
+	}
+	args, _ := declare.Arguments(x.Arguments) // arguments that cannot be read have no effect
+	name, named = withPolicy(args, x.Effective)[key].(string)
+	return name, named
 }

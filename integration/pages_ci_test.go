@@ -33,7 +33,7 @@ type examples struct {
 var pagesWithOwnTests = append([]string{
 	"applications/amqp10.md", "applications/stomp.md", "benchmarks/README.md", "benchmarks/features.md", "operating/backup.md",
 	"containers.md", "kubernetes.md", "operating/proxies.md", "start/first-steps.md", retriesPage, messagesPage,
-	"operating/standby.md", "operating/altering.md", mistakesPage,
+	"operating/standby.md", "operating/altering.md", mistakesPage, topologyPage,
 }, repository.ProcedurePages...)
 
 func newExamples(t *testing.T) *examples {

@@ -15,12 +15,14 @@ import (
 const (
 	exitOK          = 0
 	exitFormatter   = 1  // an unknown formatter
+	exitDrift       = 2  // a dry run of warren apply has found differences
 	exitUsage       = 64 // EX_USAGE
 	exitDataErr     = 65 // EX_DATAERR
 	exitNoUser      = 67 // EX_NOUSER
 	exitUnavailable = 69 // EX_UNAVAILABLE
 	exitSoftware    = 70 // EX_SOFTWARE
 	exitTempFail    = 75 // EX_TEMPFAIL: a timeout
+	exitNoPerm      = 77 // EX_NOPERM
 	exitConfig      = 78 // EX_CONFIG
 )
 

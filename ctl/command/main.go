@@ -122,6 +122,7 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 		standbyCommand(env),
 		completionCommand(env),
 		clientCommand(env),
+		applyCommand(env),
 		&cli.Command{Name: "ctl", Usage: "rabbitmqctl: operate a node or cluster"},
 		&cli.Command{Name: "queues", Usage: "rabbitmq-queues"},
 		&cli.Command{Name: "streams", Usage: "rabbitmq-streams"},

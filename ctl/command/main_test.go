@@ -219,7 +219,7 @@ func TestWarrenUsage(t *testing.T) {
 		status int
 		want   string
 	}{
-		{"", exitUsage, "a command is missing; use one of cluster, backup, messages, standby, completion, client, ctl,"},
+		{"", exitUsage, "a command is missing; use one of cluster, backup, messages, standby, completion, client, apply, ctl,"},
 		{"list_queues", exitUsage, `"list_queues" is a command of rabbitmqctl; run "rabbitmqctl list_queues" or "warren ctl list_queues"`},
 		{"drain", exitUsage, `run "rabbitmq-upgrade drain" or "warren upgrade drain"`},
 		{"clustr", exitUsage, `unknown command "clustr"; did you mean "cluster"?`},

@@ -138,7 +138,7 @@ func (r *request) admitImport(text []byte) error {
 // bodyLimit returns the largest body that an endpoint accepts. Only published messages and definitions files may exceed the limit for a
 // single object.
 func (a *API) bodyLimit(e *endpoint) int64 {
-	if e.path == "all-configuration" || strings.HasPrefix(e.path, "definitions") || strings.HasSuffix(e.path, "/publish") {
+	if e.path == "all-configuration" || e.path == applyPath || strings.HasPrefix(e.path, "definitions") || strings.HasSuffix(e.path, "/publish") {
 		return a.cfg.MaxBody
 	}
 	return min(a.cfg.MaxBody, bounds.MaxDocument)

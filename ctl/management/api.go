@@ -146,7 +146,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 	if err := a.checkOrigin(r, e); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), timeLimit(e))
 	defer cancel()
 	req := &request{Request: r.WithContext(ctx), api: a, path: values, held: held, right: m.right}
 	if m.right.tag() != noLogin { // the method requires a login

@@ -61,6 +61,9 @@ func clusterEndpoints() []endpoint {
 		{"shovel-status", []method{get(policies, "`shovels` for those who may define them", (*request).listShovels)}},
 		{"federation-status", []method{get(policies, "`federation-links` for those who may define them", (*request).listLinks)}},
 		{"rebalance/queues", []method{post(admins, "spread masters over the nodes", (*request).rebalance)}},
+		{applyPath, []method{
+			post(admins, "make the cluster match a file of definitions, as `warren apply` does, and answer with the differences (409 if refused). The options are `?dry_run=true`, `?prune=true`, `?accept=KIND[:NAME],…`, `?owner=`, `?vhost=` and `?map_nodes=`", (*request).applyTopology),
+		}},
 		{"definitions", []method{
 			get(admins|secret, "export all definitions", (*request).getDefinitions), post(admins, "import a file as a whole, or nothing of it (400 with a report). `?dry_run=true` answers with the report alone, `?skip_unsupported=true` leaves out what is refused, `?map_nodes=old=new,…` maps the nodes that policies name", (*request).postDefinitions),
 		}},

@@ -48,7 +48,7 @@ func newApplication(cfg launch.Config, n *broker.Node, rec *recorder.Recorder) *
 	replicas, parameters := replicaAdmin{a}, parameterAdmin{a}
 	// These handlers read the metadata, so they refuse requests until the node has loaded them.
 	ofMetadata := admin.WithGuard(a.requireCaughtUp,
-		queueAdmin{a}.handlers(), alterationAdmin{a}.handlers(), deletedAdmin{a}.handlers(),
+		queueAdmin{a}.handlers(), alterationAdmin{a}.handlers(), applyAdmin{a}.handlers(), deletedAdmin{a}.handlers(),
 		replicas.handlers(), replicas.memberHandlers(), replicas.copyHandlers(),
 		app.topology.handlers(), policyAdmin{a}.handlers(), app.access.handlers(), parameters.handlers(),
 		parameters.limitHandlers(), definitions.handlers(), backupAdmin{a}.handlers(), forecasts.handlers(),

@@ -36,6 +36,7 @@ func TestUpgrades(t *testing.T) {
 			t.Run("suspended listeners", func(t *testing.T) { suspendedDuringUpgrade(t, old) })
 			t.Run("removed messages", func(t *testing.T) { removedMessagesWaitForTheFlag(t, old) })
 			t.Run("tools", func(t *testing.T) { toolsDuringUpgrade(t, old) })
+			t.Run("apply", func(t *testing.T) { applyDuringUpgrade(t, old) })
 			t.Run("disabled flag", func(t *testing.T) { nodeWaitsForDisabledFlag(t, build(t, all[i-1]), old) })
 			t.Run("rollback after a disabled flag", func(t *testing.T) { disabledFlagKeepsTheWayBack(t, build(t, all[i-1]), old) })
 		})

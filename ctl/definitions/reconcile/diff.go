@@ -54,11 +54,11 @@ func (f fields) withArguments(arguments info.Arguments) fields {
 	return f
 }
 
-// withKeys adds the members of a JSON object. Any other JSON value becomes the property "value".
+// withKeys adds the members of a JSON object. Any other JSON value, such as a set of upstreams, becomes the property "definition".
 func (f fields) withKeys(text string) fields {
 	var members map[string]json.RawMessage
 	if json.Unmarshal([]byte(text), &members) != nil {
-		f[fieldName{name: "value"}] = canonical(text)
+		f[fieldName{name: "definition"}] = canonical(text)
 	}
 	for key, value := range members {
 		f[fieldName{true, key}] = canonical(string(value))

@@ -54,6 +54,9 @@ func (p *planner) compareQueue(s *state.State, e entry, q *state.Queue, wanted c
 		p.refuse(refusal(e.object, reason, remedy))
 		return
 	}
+	for _, warning := range change.UnknownKeys(q) {
+		p.lines = append(p.lines, note(e.object.String(), warning, ""))
+	}
 	p.Alterations = append(p.Alterations, Alteration{Queue: q, Change: change})
 }
 

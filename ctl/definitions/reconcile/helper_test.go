@@ -97,7 +97,7 @@ func (c *cluster) steps(p *Plan) (steps []func() error) {
 			})
 		})
 	}
-	for _, removal := range p.Removals {
+	for _, removal := range slices.Concat(p.Removals...) {
 		steps = append(steps, func() error { return c.try(removal) })
 	}
 	atomically(p.Finish)

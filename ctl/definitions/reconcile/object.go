@@ -125,10 +125,7 @@ type userRecord struct {
 
 // objectsOf yields the users, the global parameters and the objects of some virtual hosts, each with its record. Records are immutable, so
 // an object is unchanged if two states give equal values for it. Bindings that differ only in the widths of their numbers are one object,
-// which is yielded once for each of them.
-//
-// The objects of a virtual host come in an order in which they can be removed: shovels first, since they use queues, and policies after
-// the queues, lowest priority first, so that no queue falls under a policy that is about to go.
+// which is yielded once for each of them. Policies come by ascending priority.
 func objectsOf(s *state.State, vhosts []string) iter.Seq2[object, any] {
 	return func(yield func(object, any) bool) {
 		wanted := true
@@ -150,7 +147,6 @@ func objectsOf(s *state.State, vhosts []string) iter.Seq2[object, any] {
 			for _, p := range s.Permissions(vhost) {
 				add(object{vhost: vhost, kind: kindPermission, name: p.User}, p)
 			}
-			// A user without a topic permission may use every topic, so topic permissions go after the permissions that they restrict.
 			for _, p := range topics[vhost] {
 				add(object{vhost: vhost, kind: kindTopicPermission, name: p.User, target: p.Exchange}, p)
 			}
@@ -168,14 +164,14 @@ func addTopology(s *state.State, vhost string, add func(object, any)) {
 	for _, p := range s.Parameters(vhost) {
 		add(object{vhost: vhost, kind: p.Component, name: p.Name}, p)
 	}
+	for _, q := range s.VhostQueues(vhost) {
+		add(object{vhost: vhost, kind: kindQueue, name: q.Name}, q)
+	}
 	for _, b := range s.Bindings(vhost) {
 		add(bindingObject(info.Binding{
 			VHost: vhost, Source: b.Source, Destination: b.Destination, DestinationKind: string(b.Kind), RoutingKey: b.RoutingKey,
 			Arguments: field.DescribeTable(b.Arguments),
 		}), b)
-	}
-	for _, q := range s.VhostQueues(vhost) {
-		add(object{vhost: vhost, kind: kindQueue, name: q.Name}, q)
 	}
 	for _, x := range s.Exchanges(vhost) {
 		add(object{vhost: vhost, kind: kindExchange, name: x.Name}, x)

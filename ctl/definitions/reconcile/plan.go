@@ -38,8 +38,8 @@ type Plan struct {
 	Import []state.Command
 	// Alterations are the second phase, and may run in any order.
 	Alterations []Alteration
-	// Removals are the third phase. Neighbouring commands of the same type may run in any order, except those that clear policies.
-	Removals []state.Command
+	// Removals are the steps of the third phase. The commands of a step have one type, and may run in any order unless they clear policies.
+	Removals [][]state.Command
 	// Finish ends the third phase as one state.Import. It shortens the lists, and restores the file's auto-delete exchanges that have gone
 	// with their last binding.
 	Finish []state.Command

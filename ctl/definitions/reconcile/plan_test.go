@@ -43,6 +43,7 @@ func TestExistingQueuesAndExchanges(t *testing.T) {
 		{before: queue(`,"type":"quorum"`), after: queue(``), want: `[type "quorum">"classic"]`},
 		{before: queue(`,"durable":false`), after: queue(``), want: `[durable false>true]`},
 		{before: queue(`,"arguments":{"own":1}`), after: queue(`,"arguments":{"durable":false}`), want: `[durable >false] [own 1>]`},
+		{before: queue(``), after: queue(`,"arguments":{"x-mesage-ttl":1}`), want: "x-mesage-ttl has no effect"},
 		{queue(``), queue(`,"durable":false`), "cannot become transient", true},
 		{queue(``), queue(`,"auto_delete":true`), "auto_delete cannot be altered", true},
 		{queue(``), queue(`,"type":"stream"`), "no queue can become a stream", true},
@@ -183,4 +184,22 @@ func FuzzApply(f *testing.F) {
 			c.apply(text, pruning)
 		}
 	})
+}
+
+// BenchmarkPlan reads and plans a file of queues and their bindings, of which the cluster has all.
+func BenchmarkPlan(b *testing.B) {
+	for _, objects := range []int{1000, 10_000, 100_000} {
+		b.Run(fmt.Sprintf("objects=%d", objects), func(b *testing.B) {
+			var declared, bound []string
+			for i := range objects / 2 {
+				declared = append(declared, fmt.Sprintf(`{"name":"q%d","arguments":{"x-message-ttl":1000}}`, i))
+				bound = append(bound, fmt.Sprintf(`{"source":"amq.fanout","destination":"q%d","destination_type":"queue"}`, i))
+			}
+			c, file := newCluster(b), inV(`"queues":[`+strings.Join(declared, ",")+`]`, `"bindings":[`+strings.Join(bound, ",")+`]`)
+			c.apply(file, pruning)
+			for b.Loop() {
+				c.plan(file, pruning)
+			}
+		})
+	}
 }

@@ -1,9 +1,11 @@
 package reconcile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 
 	"warren/ctl/admin"
@@ -79,8 +81,17 @@ func isExclusive(s *state.State, o object) bool {
 	return o.kind == kindQueue && exists && q.Exclusive
 }
 
-// planRemovals tries the removal of each obsolete object, and adds its command to the plan.
+// removalOrder lists the kinds of objects in the order of their removal, after the runtime parameters. Shovels go first, since they use
+// queues. Queues go before the routes of their dead letters and before their policies. Topic permissions go after the permissions that they
+// restrict, because a user without one may use every topic.
+var removalOrder = []string{kindQueue, kindBinding, kindExchange, kindPolicy, kindOperatorPolicy, kindLimits, kindPermission, kindTopicPermission}
+
+// planRemovals tries the removal of each obsolete object, and adds its command to the plan. Policies stay in the order of objectsOf, so that
+// no queue falls under a policy that is about to go.
 func (p *planner) planRemovals(trial *state.Trial, all []obsolete) {
+	slices.SortStableFunc(all, func(a, b obsolete) int {
+		return cmp.Compare(slices.Index(removalOrder, a.object.kind), slices.Index(removalOrder, b.object.kind))
+	})
 	going := map[object]bool{}
 	for _, one := range all {
 		if !going[one.object] {
@@ -102,11 +113,21 @@ func (p *planner) planRemovals(trial *state.Trial, all []obsolete) {
 		refused, _ := errors.AsType[*state.Error](err)
 		switch {
 		case err == nil:
-			p.Removals = append(p.Removals, command)
+			p.addRemoval(command)
 		case refused != nil && refused.Code == state.CodeNotFound: // an auto-delete exchange has gone with its last binding
 		default:
 			p.refuse(refusal(one.object, "it cannot be pruned: "+err.Error(), "keep it in the file, or end its protection"))
 		}
+	}
+}
+
+// addRemoval adds a command to the last step of the third phase, or begins a new step if that step has commands of another type.
+func (p *planner) addRemoval(command state.Command) {
+	last := len(p.Removals) - 1
+	if last >= 0 && reflect.TypeOf(p.Removals[last][0]) == reflect.TypeOf(command) {
+		p.Removals[last] = append(p.Removals[last], command)
+	} else {
+		p.Removals = append(p.Removals, []state.Command{command})
 	}
 }
 

@@ -42,7 +42,7 @@ func TestPruningRemovesOnlyWhatWasApplied(t *testing.T) {
 			left = append(left, o.label())
 		}
 	}
-	want := []string{"app", "by-certificate", "cluster_name", "notes", "v", "amq.direct -> of a client 'k'", "of a client"}
+	want := []string{"app", "by-certificate", "cluster_name", "notes", "v", "of a client", "amq.direct -> of a client 'k'"}
 	if !slices.Equal(left, want) || len(c.s.VhostQueues("safe")) != elsewhere {
 		t.Errorf("the cluster has %q, want %q and the queues of the other virtual host", left, want)
 	}
@@ -89,14 +89,14 @@ func TestOrderOfRemovals(t *testing.T) {
 	c := newCluster(t)
 	c.apply(strings.Replace(readFile(t, "testdata/rich.json"), `"priority": -1`, `"priority": 9`, 1), pruning)
 	var order []string
-	for _, removal := range c.plan(inV(`"queues":[{"name":"ranked"}]`), pruning).Removals {
+	for _, removal := range slices.Concat(c.plan(inV(`"queues":[{"name":"ranked"}]`), pruning).Removals...) {
 		step := strings.TrimPrefix(fmt.Sprintf("%T", removal), "*state.")
 		if policy, ok := removal.(*state.ClearPolicy); ok {
 			step = policy.Name
 		}
 		order = append(order, step)
 	}
-	want := "ClearParameter Unbind DeleteQueue DeleteExchange federated mirrored cap SetVhostLimits ClearPermission ClearTopicPermission"
+	want := "ClearParameter DeleteQueue Unbind DeleteExchange federated mirrored cap SetVhostLimits ClearPermission ClearTopicPermission"
 	if got := strings.Join(slices.Compact(order), " "); got != want {
 		t.Errorf("the order is %s, want %s", got, want)
 	}
@@ -137,7 +137,7 @@ func TestRepeatingFinishesAnInterruptedRun(t *testing.T) {
 	start.apply(first, pruning)
 	whole := &cluster{t, start.s}
 	p := whole.apply(second, pruning)
-	if len(p.Import) == 0 || len(p.Alterations) < 2 || len(p.Removals) < 10 || len(p.Finish) == 0 {
+	if len(p.Import) == 0 || len(p.Alterations) < 2 || len(p.Removals) < 5 || len(p.Finish) == 0 {
 		t.Fatalf("the run should have all phases:\n%s", printed(p))
 	}
 	for done := range len(whole.steps(p)) {

@@ -190,10 +190,19 @@ func (s *Session) DiscardQueue(ctx context.Context, q *state.Queue) error {
 	return deletionRefusal(err)
 }
 
+// DeleteExchange deletes an exchange for an operator. That the exchange is gone already is no error.
+func (s *Service) DeleteExchange(ctx context.Context, cmd *state.DeleteExchange, by removals.Actor) error {
+	c := s.cfg.Queues.NewInternalChannel(nil)
+	defer c.Close(ctx)
+	return deletionRefusal(s.deleteExchange(ctx, c, cmd, by, s.cfg.Node.Propose))
+}
+
+// proposeFunc commits a command to the metadata.
+type proposeFunc func(context.Context, state.Command) (state.Result, error)
+
 // deleteExchange deletes an exchange. The messages in the own queue of a delayed or history exchange go with the exchange, and are
 // recorded and kept.
-func (c *topology) deleteExchange(ctx context.Context, cmd *state.DeleteExchange) error {
-	s := c.service
+func (s *Service) deleteExchange(ctx context.Context, c *queueproxy.Channel, cmd *state.DeleteExchange, by removals.Actor, propose proposeFunc) error {
 	var own *state.Queue
 	s.cfg.Node.View(func(st *state.State) {
 		if x, exists := st.Exchange(cmd.Vhost, cmd.Name); exists {
@@ -201,20 +210,20 @@ func (c *topology) deleteExchange(ctx context.Context, cmd *state.DeleteExchange
 		}
 	})
 	if own == nil {
-		_, err := c.propose(ctx, cmd)
+		_, err := propose(ctx, cmd)
 		return err
 	}
 	at := s.proxy(own)
 	counting, cancel := context.WithTimeout(ctx, ownQueueWait)
-	held, uncounted := c.queues.PrepareDelete(counting, at, false, false)
+	held, uncounted := c.PrepareDelete(counting, at, false, false)
 	cancel()
-	removal := queueDeletion(own, c.sess.actor(), countOf(own, held, uncounted == nil))
+	removal := queueDeletion(own, by, countOf(own, held, uncounted == nil))
 	removal.Cause, removal.Detail = state.CauseExchange, "its exchange was deleted"
 	s.completeCount(ctx, own, &removal.Count)
 	cmd.Keep = s.keep(own, &removal)
-	_, err := c.propose(ctx, cmd)
+	_, err := propose(ctx, cmd)
 	if err != nil && uncounted == nil {
-		c.queues.AbortDelete(at)
+		c.AbortDelete(at)
 	}
 	s.cfg.Removals.RecordOutcome(removal, err)
 	return err

@@ -91,7 +91,7 @@ func (c *topology) ExchangeDelete(ctx context.Context, d door.ExchangeDelete) er
 	if err := c.access.exchange("configure", d.Name); err != nil {
 		return err
 	}
-	err := c.deleteExchange(ctx, &state.DeleteExchange{Vhost: c.vhost, Name: d.Name, IfUnused: d.IfUnused})
+	err := c.service.deleteExchange(ctx, c.queues, &state.DeleteExchange{Vhost: c.vhost, Name: d.Name, IfUnused: d.IfUnused}, c.sess.actor(), c.propose)
 	if err == nil {
 		c.warnOfDependents(d.Name)
 	}

@@ -65,7 +65,7 @@ func TestImportOfAFile(t *testing.T) {
 		t.Errorf("%d %s", status, body)
 	}
 	r := c.Tool("rabbitmqctl", 1, "import_definitions", write(`{"queues":[{"name":"three","vhost":"/","durable":true}]}`))
-	if want := "Successfully started definition import. This process is asynchronous and can take some time.\n"; r.Code != 0 || r.Stderr != "" || !strings.HasSuffix(r.Stdout, want) {
+	if want := "Successfully started definition import. This process is asynchronous and can take some time.\n"; r.Code != 0 || r.Stderr != "1 created\n" || !strings.HasSuffix(r.Stdout, want) {
 		t.Errorf("%+v", r)
 	}
 }

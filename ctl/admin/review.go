@@ -98,7 +98,7 @@ func ReviewedRequests() []string {
 	return []string{
 		string(SetPolicy), string(ClearPolicy), string(SetOperatorPolicy), string(ClearOperatorPolicy), string(SetParameter), string(ClearParameter),
 		string(SetPermissions), string(ClearPermissions), string(SetTopicPermissions), string(ClearTopicPermissions), string(SetUserTags),
-		string(ClearPassword), string(DeleteUser), string(DeleteQueue), string(DeleteVHost), string(Undelete),
+		string(ClearPassword), string(DeleteUser), string(DeleteQueue), string(DeleteVHost), string(Undelete), string(SetVHostLimits),
 	}
 }
 

@@ -40,10 +40,13 @@ type reviewedClient struct {
 
 // Call implements admin.Node.
 func (r reviewedClient) Call(ctx context.Context, request string, args any, row func(any) error) error {
+	c := r.c
 	if !admin.IsReviewed(request) {
+		if c.set["dry-run"] { // any other request might change something, so it is not sent
+			return errorf(exitSoftware, "the request %s cannot be tried. Nothing was checked or changed", request)
+		}
 		return r.Client.Call(ctx, request, args, row)
 	}
-	c := r.c
 	accepted, _ := c.accepted() // the command's check has read it before
 	review := &admin.Review{DryRun: c.set["dry-run"], Accept: accepted}
 	err := admin.CallReviewed(ctx, r.Client, review, request, args, row)

@@ -84,9 +84,11 @@ func (a alterationAdmin) alter(ctx context.Context, r admin.AlterRequest, row fu
 				return nil
 			}
 			plan, err := a.n.Masters.Alter(ctx, q, alteration)
-			if err == nil && len(plan.Refusals) == 0 {
+			// A change is also made if the master is too slow to apply it, which is an error.
+			if now, gone := a.queue(q.Vhost, q.Name); len(plan.Refusals) == 0 && (err == nil || (gone == nil && now.Altered != q.Altered)) {
 				a.recordAlteration(ctx, q.Vhost, plan)
-			} else if err == nil {
+			}
+			if err == nil && len(plan.Refusals) > 0 {
 				err = admin.Errorf(admin.CodeRefused, "queue '%s' was not altered: %s", q.Name, strings.Join(plan.Refusals, ". "))
 			}
 			if err != nil && r.Matching != "" && a.wasDeleted(q) { // the pattern matched a queue that has been deleted since

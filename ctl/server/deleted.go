@@ -207,7 +207,7 @@ func (a deletedAdmin) recordUndeletion(ctx context.Context, c admin.DeletedSelec
 		text += fmt.Sprintf(", as '%s'", u.Name)
 	}
 	a.cfg.Log.Info("deletion undone", "node", a.cfg.Node, "vhost", c.VHost, "queue", queue, "change", text, "by", senderOf(ctx))
-	a.addChangeEvent(c.VHost, queue, text)
+	a.addChangeEvent(a.n.Now(), c.VHost, queue, text)
 }
 
 // noteMissing adds to the outcome of an undeletion how many of the deleted messages have not returned.

@@ -100,6 +100,7 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 		r.Report.Effects = effects
 		if proceed {
 			err = a.proposeAtomically(ctx, append(r.Commands, more...))
+			a.report(ctx, a.n.Now(), "import definitions", effects, err)
 		} else if err == nil || admin.CodeOf(err) == admin.CodeUnaccepted {
 			return r, err
 		}
@@ -107,7 +108,6 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 		switch {
 		case err == nil:
 			r.Report.Imported = true
-			a.report(ctx, "import definitions", effects)
 			return r, a.grantCreator(ctx, vhosts, r.Commands)
 		case errors.As(err, &refused) && refused.Code != state.CodePattern && attempt < importAttempts:
 			continue // the metadata have changed since the check

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -32,11 +33,10 @@ func (a *adapter) carryOut(ctx context.Context, cmd state.Command, do func() err
 	if !proceed {
 		return err
 	}
-	if err := do(); err != nil {
-		return err
-	}
-	a.report(ctx, describeChange(cmd), effects)
-	return nil
+	began := a.n.Now()
+	err = do()
+	a.report(ctx, began, describeChange(cmd), effects, err)
+	return err
 }
 
 // review returns the effects of committing the commands atomically, and decides whether to proceed. A plan that fails stops only a dry run
@@ -150,16 +150,27 @@ func (a *adapter) withAvailableUndo(effects []info.Effect) []info.Effect {
 	return effects
 }
 
-// report hands the effects of a change that has been made to the request's review, and records them.
-func (a *adapter) report(ctx context.Context, change string, effects []info.Effect) {
-	review, _ := admin.ReviewOf(ctx)
-	review.Effects = append(review.Effects, effects...)
-	a.recordLosses(ctx, change, effects)
+// report records the effects of a change that has ended with err, and hands them to the request's review if it has succeeded. A change that
+// has got no answer may still be made, so its losses are recorded too.
+func (a *adapter) report(ctx context.Context, began time.Time, change string, effects []info.Effect, err error) {
+	if err == nil {
+		review, _ := admin.ReviewOf(ctx)
+		review.Effects = append(review.Effects, effects...)
+		a.recordLossesAt(ctx, began, change, effects)
+	} else if admin.CodeOf(refusal(err)) == admin.CodeUnavailable {
+		a.recordLossesAt(ctx, began, change+" (not confirmed, so the change may not have been made)", effects)
+	}
 }
 
 // recordLosses writes the losses of a change that has been made to the log and the history, with the change and its sender. The log also
 // gets the policies that do not apply as their author may expect.
 func (a *adapter) recordLosses(ctx context.Context, change string, effects []info.Effect) {
+	a.recordLossesAt(ctx, a.n.Now(), change, effects)
+}
+
+// recordLossesAt is recordLosses with the time of the events. If that precedes the deletion of a virtual host, the users of a later virtual
+// host of the same name do not see them.
+func (a *adapter) recordLossesAt(ctx context.Context, at time.Time, change string, effects []info.Effect) {
 	by, events := senderOf(ctx), 0
 	for _, e := range effects {
 		switch {
@@ -170,7 +181,7 @@ func (a *adapter) recordLosses(ctx context.Context, change string, effects []inf
 				"change", change, "by", by)
 			events++
 			if events <= mostLossEvents {
-				a.addChangeEvent(e.VHost, onlyQueueOf(e), fmt.Sprintf("%s. Changed by %s: %s", e, by, change))
+				a.addChangeEvent(at, e.VHost, onlyQueueOf(e), fmt.Sprintf("%s. Changed by %s: %s", e, by, change))
 			}
 		}
 	}
@@ -201,7 +212,7 @@ func (a *adapter) recordAlteration(ctx context.Context, vhost string, plan info.
 	var changes []string
 	for _, s := range plan.Settings {
 		if s.Before != s.After {
-			changes = append(changes, fmt.Sprintf("%s from %s to %s", s.Name, orNone(s.Before), orNone(s.After)))
+			changes = append(changes, fmt.Sprintf("%s from %s to %s", s.Name, cmp.Or(s.Before, "none"), cmp.Or(s.After, "none")))
 		}
 	}
 	what := strings.Join(changes, ", ")
@@ -212,20 +223,13 @@ func (a *adapter) recordAlteration(ctx context.Context, vhost string, plan info.
 		what = "arguments that change no effective setting"
 	}
 	a.cfg.Log.Info("queue altered", "node", a.cfg.Node, "vhost", vhost, "queue", plan.Queue, "change", what, "by", senderOf(ctx))
-	a.addChangeEvent(vhost, plan.Queue, fmt.Sprintf("queue '%s' was altered by %s: %s", plan.Queue, senderOf(ctx), what))
+	a.addChangeEvent(a.n.Now(), vhost, plan.Queue, fmt.Sprintf("queue '%s' was altered by %s: %s", plan.Queue, senderOf(ctx), what))
 	a.recordLosses(ctx, fmt.Sprintf("alter queue '%s': %s", plan.Queue, what), plan.Effects)
 }
 
-func orNone(value string) string {
-	if value == "" {
-		return "none"
-	}
-	return value
-}
-
 // addChangeEvent adds an event about an operator's change to the history. queue is empty unless the event is about one queue.
-func (a *adapter) addChangeEvent(vhost, queue, text string) {
-	a.addEvent(history.Event{Time: a.n.Now().UnixMilli(), Kind: history.Change, VHost: vhost, Queue: queue, Node: a.cfg.Node, Text: text})
+func (a *adapter) addChangeEvent(at time.Time, vhost, queue, text string) {
+	a.addEvent(history.Event{Time: at.UnixMilli(), Kind: history.Change, VHost: vhost, Queue: queue, Node: a.cfg.Node, Text: text})
 }
 
 // senderOf names the user or the tool that has sent a request.

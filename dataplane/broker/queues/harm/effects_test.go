@@ -1,6 +1,7 @@
 package harm
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -16,14 +17,14 @@ import (
 )
 
 // step makes a command for the state to which it is applied.
-type step func(t *testing.T, s *state.State) state.Command
+type step func(t testing.TB, s *state.State) state.Command
 
 func plain(cmd state.Command) step {
-	return func(*testing.T, *state.State) state.Command { return cmd }
+	return func(testing.TB, *state.State) state.Command { return cmd }
 }
 
 func queueWith(name string, args door.Table) step {
-	return func(t *testing.T, _ *state.State) state.Command {
+	return func(t testing.TB, _ *state.State) state.Command {
 		d := door.QueueDeclare{Name: name, Durable: true, Arguments: args}
 		cmd, err := declare.Queue("/", d, state.Owner{}, declare.Node{Name: brokertest.Self}, 0)
 		must.Succeed(t, err)
@@ -32,7 +33,7 @@ func queueWith(name string, args door.Table) step {
 }
 
 func exchangeWith(name string, args door.Table) step {
-	return func(t *testing.T, _ *state.State) state.Command {
+	return func(t testing.TB, _ *state.State) state.Command {
 		cmd, err := declare.Exchange("/", door.ExchangeDeclare{Name: name, Type: "direct", Durable: true, Arguments: args}, false)
 		must.Succeed(t, err)
 		return cmd
@@ -40,7 +41,7 @@ func exchangeWith(name string, args door.Table) step {
 }
 
 func policyFor(name, pattern string, priority int64, keys string) step {
-	return func(t *testing.T, _ *state.State) state.Command {
+	return func(t testing.TB, _ *state.State) state.Command {
 		name, operator := strings.CutPrefix(name, "operator ")
 		d, err := policy.Parse("{"+keys+"}", operator)
 		must.Succeed(t, err)
@@ -50,7 +51,7 @@ func policyFor(name, pattern string, priority int64, keys string) step {
 }
 
 func alter(name string, set door.Table, unset ...string) step {
-	return func(t *testing.T, s *state.State) state.Command {
+	return func(t testing.TB, s *state.State) state.Command {
 		q, _ := s.Queue("/", name)
 		v, _ := s.Vhost("/")
 		to, former, err := declare.Alter(q, declare.Change{Set: set, Unset: unset}, declare.TypeSettings{})
@@ -79,7 +80,7 @@ func deleteQueue(name string, messages uint64) step {
 
 // undelete brings back the newest deletion of a queue, or with an empty name that of the virtual host.
 func undelete(name string) step {
-	return func(t *testing.T, s *state.State) state.Command {
+	return func(t testing.TB, s *state.State) state.Command {
 		for _, kept := range slices.Backward(s.Tombstones()) {
 			if name == "" {
 				return &state.UndeleteVhost{Tombstone: kept.ID}
@@ -219,7 +220,7 @@ func TestLimits(t *testing.T) {
 // The queue is empty, and its former master on node b may still have its messages.
 func TestMessagesThatMayReturnAreAtRisk(t *testing.T) {
 	missing, more := info.Figures{Known: true, Lost: 2000}, info.Figures{Known: true, Lost: 2000, LostMore: true}
-	holder := func(_ *testing.T, s *state.State) state.Command {
+	holder := func(_ testing.TB, s *state.State) state.Command {
 		q, _ := s.Queue("/", "q")
 		b, _ := s.Node("b")
 		return &state.ReadmitCopy{Queue: q.ID, Node: "b", Incarnation: b.Incarnation}
@@ -264,7 +265,7 @@ func TestCopies(t *testing.T) {
 
 func TestAlterations(t *testing.T) {
 	classicOnly := func(keys string) step {
-		return func(t *testing.T, s *state.State) state.Command {
+		return func(t testing.TB, s *state.State) state.Command {
 			set := policyFor("p", "^", 0, keys)(t, s).(*state.SetPolicy)
 			set.Policy.ApplyTo = policy.ApplyToClassic
 			return set
@@ -476,5 +477,27 @@ func TestStandInDoesNotChangeTheCountOfSingleCopies(t *testing.T) {
 	q.Members = []state.Member{master, {Node: "b", State: state.MemberUp}, {Node: "c", State: state.MemberUp, Temporary: true, AutoSync: true}}
 	if !waitsForSyncQueue(&q) {
 		t.Error("a stand-in that was once synchronised hides a mirror that waits for sync_queue")
+	}
+}
+
+// BenchmarkEffects tries a change and finds its effects in a virtual host with many queues, all of which have a dead letter exchange.
+func BenchmarkEffects(b *testing.B) {
+	const queues = 10_000
+	var s *state.State
+	brokertest.NewMetadata(b, "b", "c").View(func(now *state.State) { s = now.Clone() })
+	for i := range queues {
+		must.Succeed(b, s.TryInPlace(b.Context().Err, queueWith(fmt.Sprint("q", i), lettersTo("q0", nil))(b, s)))
+	}
+	for name, change := range map[string]step{
+		"policy for all": policyFor("p", "^", 0, `"max-length":1000`), "policy for one": policyFor("p", "^q7$", 0, `"max-length":1000`),
+		"alteration": alter("q7", door.Table{"x-max-length": int64(1000)}), "deletion": deleteQueue("q7", 0),
+	} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				after, err := state.Try(s, b.Context().Err, change(b, s))
+				must.Succeed(b, err)
+				Effects(s, after, func(*state.Queue) info.Figures { return backlog(5) })
+			}
+		})
 	}
 }

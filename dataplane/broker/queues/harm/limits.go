@@ -93,7 +93,8 @@ func (c *comparison) predictOverflow() {
 	for _, q := range c.queues {
 		name := loss.Name{VHost: q.after.Vhost, Name: q.after.Name}
 		changed[name] = q
-		if amount := c.backlogAtNewLimit(q); amount.Messages > 0 {
+		limits := loss.Limits{MaxLength: q.has.MaxLength.OrNil(), MaxBytes: q.has.MaxBytes.OrNil()}
+		if amount := c.backlogAtNewLimit(q); limits.Exceeded(amount) {
 			arrivals, refilled[q.after.ID] = append(arrivals, loss.Arrival{Queue: name, Amount: amount}), true
 		}
 		if amount := c.dueAtUndeletion(q); amount.Messages > 0 {

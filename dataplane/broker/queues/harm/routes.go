@@ -72,7 +72,7 @@ func (c *comparison) compareDeadLetters(q *queueChange) {
 	isLoss := q.cause != causeAlteration
 	switch {
 	case was.Keep && ChangesDeadLetters(was, now) && c.figuresOf(q.before).MessagesDLX > 0:
-		e.Lead, e.Detail = "the route or the guarantee for the waiting dead letters of", ""
+		e.Lead = "the route or the guarantee for the waiting dead letters of"
 		e.Remedy, isLoss = "let their target take them first", true
 	case has < had && now.On:
 		e.Detail, e.Remedy, isLoss = ": "+c.whyNoRoute(q.after.Vhost, now), cmp.Or(e.Remedy, "declare and bind their target first"), true
@@ -86,7 +86,7 @@ func (c *comparison) compareDeadLetters(q *queueChange) {
 	case was.Keep && !now.Keep:
 		e.Lead, e.Detail = "the guarantee for the dead letters of", ": dead-lettering goes from at-least-once to at-most-once"
 	default:
-		c.noteDeadEnd(q, has)
+		c.noteDeadEnd(q)
 		return
 	}
 	if !isLoss {
@@ -96,16 +96,16 @@ func (c *comparison) compareDeadLetters(q *queueChange) {
 }
 
 // noteDeadEnd notes a new address for dead letters that leads to no queue, or that mixes the queue's own exchange with its policy's key.
-func (c *comparison) noteDeadEnd(q *queueChange, has route) {
+func (c *comparison) noteDeadEnd(q *queueChange) {
 	to := q.has.DeadLetters
 	exchange, hasExchange := q.after.Effective.String("dead-letter-exchange")
 	key, hasKey := q.after.Effective.String("dead-letter-routing-key")
 	mixed := hasExchange && hasKey && to.Exchange != exchange && to.Key == key
-	switch {
-	case has == noRoute && mixed:
-		c.note(q.after, "the dead letters have no route: "+c.whyNoRoute(q.after.Vhost, to)+". The exchange is the queue's own, and the key is the policy's")
-	case has == noRoute && (to.On || to.HasKey):
-		c.note(q.after, "the dead letters have no route: "+c.whyNoRoute(q.after.Vhost, to))
+	switch why := c.deadEnd(q.after.Vhost, to); {
+	case why != "" && mixed:
+		c.note(q.after, "the dead letters have no route: "+why+". The exchange is the queue's own, and the key is the policy's")
+	case why != "" && (to.On || to.HasKey):
+		c.note(q.after, "the dead letters have no route: "+why)
 	case mixed:
 		c.note(q.after, fmt.Sprintf("the dead letters go to the queue's own exchange '%s' with the policy's key '%s'", to.Exchange, to.Key))
 	}
@@ -231,6 +231,9 @@ func (c *comparison) compareSenders(vhost string, narrowed []string) {
 
 // compareRouteOfLetters finds a queue whose dead letters or delayed messages lose their route, although their address stays the same.
 func (c *comparison) compareRouteOfLetters(was *state.Queue, to declare.DeadLetters) {
+	if _, targetStays := c.after.Queue(was.Vhost, to.Key); to.Exchange == "" && to.HasKey && targetStays {
+		return // a shortcut for the usual address, which thousands of queues may have
+	}
 	now, stays := c.after.QueueByID(was.ID)
 	if !stays || (now != was && declare.SettingsFromRecord(now).DeadLetters != to) { // compareDeadLetters judges a new address
 		return
@@ -271,12 +274,14 @@ func (c *comparison) compareAlternate(vhost, name string) {
 		Detail: ": there is no alternate-exchange",
 	}
 	if has, named := routing.AlternateOf(now); named {
-		e.Detail = ": " + c.deadEnd(vhost, declare.DeadLetters{On: true, Exchange: has})
+		why := c.deadEnd(vhost, declare.DeadLetters{On: true, Exchange: has})
+		if why == "" {
+			return
+		}
+		e.Detail = ": " + why
 	}
-	if e.Detail != ": " {
-		e.Cause, e.Remedy = c.blameExchangePolicies(was, now)
-		c.add(e, name, 0)
-	}
+	e.Cause, e.Remedy = c.blameExchangePolicies(was, now)
+	c.add(e, name, 0)
 }
 
 // blameExchangePolicies returns the cause of an effect on an exchange, and the remedy if a policy has displaced the exchange's own.

@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/harm"
+	"warren/dataplane/broker/queues/routing"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -98,7 +99,8 @@ func (c Cluster) tryPolicies(ctx context.Context, t *policyTrial, r check.Result
 		t.intended = t.after
 	}
 	var changed []*state.Queue
-	for _, d := range state.Compare(t.before, t.after).Queues {
+	diff := state.Compare(t.before, t.after)
+	for _, d := range diff.Queues {
 		if d.Before != nil && !slices.Equal(d.Before.Effective, d.After.Effective) {
 			changed = append(changed, d.Before)
 		}
@@ -106,6 +108,16 @@ func (c Cluster) tryPolicies(ctx context.Context, t *policyTrial, r check.Result
 	waiting, err := c.waitingMessages(ctx, t.before)
 	if err != nil {
 		return err
+	}
+	for _, d := range diff.Exchanges {
+		if d.Before == nil || waiting[d.After.Vhost] == "" {
+			continue
+		}
+		had, named := routing.AlternateOf(d.Before)
+		has, _ := routing.AlternateOf(d.After)
+		if i, isNew := t.policies[[3]string{catalog.Policy, d.After.Vhost, d.After.Policy}]; isNew && named && has != had {
+			t.harms[i] = fmt.Sprintf("it would change the alternate exchange of exchange %q, %s", d.After.Name, mayReachClause(waiting[d.After.Vhost]))
+		}
 	}
 	idle := map[[2]string]bool{}
 	_, err = c.Figures(ctx, changed, func(was *state.Queue, f info.Figures) error {

@@ -98,7 +98,8 @@ func (c *comparison) addBufferDeletion(remote info.Effect, name string, source [
 		vhost = cmp.Or(source[0].VHost, "/")
 	}
 	for _, q := range c.after.VhostQueues(vhost) {
-		if isBuffer(q) {
+		if isBuffer(q) && !c.deletedBuffers[q.ID] { // the present link and an earlier one may have the same buffer
+			c.deletedBuffers[q.ID] = true
 			c.addDeletion(q, info.Effect{Cause: remote.Cause}, true)
 		}
 	}
@@ -156,10 +157,34 @@ func (c *comparison) addEndedLink(l federation.Link) {
 		e.Cause, e.Remedy = c.blameExchangePolicies(was, now)
 		c.add(e, l.Name, 0)
 	}
+	c.findLinkBuffer(l, e.Cause)
+}
+
+// findAbandonedBuffers finds the buffers of links that have ended earlier, and whose messages were still to arrive until this change.
+func (c *comparison) findAbandonedBuffers() {
+	if len(c.diff.Parameters)+len(c.diff.Policies)+len(c.diff.Exchanges) == 0 {
+		return
+	}
+	for _, v := range c.before.Vhosts() {
+		for _, p := range c.before.Parameters(v.Name) {
+			if p.Component != parameter.ComponentUpstream {
+				continue
+			}
+			for _, l := range federation.EndedLinks(c.before, p) {
+				if l.KeepsBacklog(c.before) {
+					c.findLinkBuffer(l, causeChange)
+				}
+			}
+		}
+	}
+}
+
+// findLinkBuffer finds the messages in the buffer of an exchange's ended link, unless they still arrive or the buffer stays.
+func (c *comparison) findLinkBuffer(l federation.Link, cause string) {
 	if l.Upstream.KeepQueue || l.KeepsBacklog(c.after) {
 		return
 	}
-	e.Lead, e.Detail = fmt.Sprintf("that wait at upstream '%s' for", l.Upstream.Name), ""
+	e := info.Effect{VHost: l.VHost, ObjectType: "exchange", Cause: cause, Lead: fmt.Sprintf("that wait at upstream '%s' for", l.Upstream.Name)}
 	c.addBufferDeletion(e, l.Name, l.Upstream.URIs, l.VHost, func(q *state.Queue) bool {
 		isOwn := q.Vhost == l.VHost || strings.Contains(q.Name, ":"+l.VHost+":") // the name has the link's virtual host only if it differs
 		return isOwn && hasBufferName(q, state.FederationBuffer+l.Source()+" -> ", "")

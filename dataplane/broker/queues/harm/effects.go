@@ -25,10 +25,7 @@ const (
 // from [state.Try], so that the two states share their unchanged records. figures returns those of a queue of before, and is called only for
 // the queues whose contents matter.
 func Effects(before, after *state.State, figures func(*state.Queue) info.Figures) []info.Effect {
-	c := &comparison{
-		before: before, after: after, diff: state.Compare(before, after), nodes: after.Nodes(), figures: figures,
-		reachBefore: routing.ReachIn(before), reachAfter: routing.ReachIn(after), groups: map[groupKey]*group{},
-	}
+	c := newComparison(before, after, figures, &findings{groups: map[groupKey]*group{}})
 	for _, d := range c.diff.Queues {
 		if q := c.queueChangeOf(d); q != nil {
 			c.queues = append(c.queues, q)
@@ -49,7 +46,9 @@ func Effects(before, after *state.State, figures func(*state.Queue) info.Figures
 	}
 	c.predictOverflow()
 	c.findEndedRoutes()
+	c.findRoutesToExpiringQueues()
 	c.findEndedLinks()
+	c.findAbandonedBuffers()
 	c.findDeletions()
 	c.compareRights()
 	c.examinePolicies()
@@ -65,9 +64,27 @@ type comparison struct {
 	reachBefore, reachAfter func(loss.Address) map[string]bool
 	// queues are those whose settings may differ, and those that are undeleted.
 	queues []*queueChange
+	// expiring are the queues without consumers that get a shorter expiry.
+	expiring []*state.Queue
+	// deletedBuffers has the IDs of the buffers whose deletion has been found.
+	deletedBuffers map[uint64]bool
+	// removalCause is the cause of the routes that end because queues, exchanges or bindings go.
+	removalCause string
+	*findings
+}
 
+// findings are the effects that have been found, in the order in which they first occurred.
+type findings struct {
 	groups map[groupKey]*group
 	order  []*group
+}
+
+func newComparison(before, after *state.State, figures func(*state.Queue) info.Figures, found *findings) *comparison {
+	return &comparison{
+		before: before, after: after, diff: state.Compare(before, after), nodes: after.Nodes(), figures: figures,
+		reachBefore: routing.ReachIn(before), reachAfter: routing.ReachIn(after), removalCause: causeChange, findings: found,
+		deletedBuffers: map[uint64]bool{},
+	}
 }
 
 // queueChange holds the records and the settings of a queue before and after the change.

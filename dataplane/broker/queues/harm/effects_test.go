@@ -207,7 +207,7 @@ func TestLimits(t *testing.T) {
 		},
 		"expiry": {
 			steps(q), limit(`"expires":5000`), full,
-			says("deletes: policy 'p' would delete up to 100 messages together with queue 'q', which has no consumer and expires after 5000 ms"),
+			says("deletes: policy 'p' would delete up to 100 messages together with queue 'q', unless a consumer comes within 5000 ms"),
 		},
 		"expiry in use": {steps(q), limit(`"expires":5000`), figuresByName{"q": {Known: true, Messages: 3, Consumers: 1}}, nil},
 		"expiry, empty": {steps(q), limit(`"expires":5000`), nil, nil},
@@ -329,7 +329,11 @@ func TestRoutes(t *testing.T) {
 	}
 	byPolicy := steps(queueWith("q", nil), queueWith("dead", nil), policyFor("dl", "^q", 0, `"dead-letter-exchange":"","dead-letter-routing-key":"dead"`))
 	run(t, map[string]scenario{
-		"target deleted":  {byPolicy, steps(deleteQueue("dead", 0)), nil, says("routes: the change would end the route for the dead letters of queue 'q': queue 'dead' does not exist")},
+		"target deleted": {byPolicy, steps(deleteQueue("dead", 0)), nil, says("routes: the change would end the route for the dead letters of queue 'q': queue 'dead' does not exist")},
+		"target expires": {byPolicy, steps(policyFor("x", "^dead", 0, `"expires":9`)), nil,
+			says("routes: the new expiry of an unused queue would end the route for the dead letters of queue 'q'")},
+		"target in use":   {byPolicy, steps(policyFor("x", "^dead", 0, `"expires":9`)), figuresByName{"dead": {Known: true, Consumers: 1}}, nil},
+		"back to itself":  {steps(exchangeWith("dlx", nil), own("a"), bind("dlx", "a", "a")), unbind("dlx", "a", "a"), nil, says("routes: ")},
 		"both deleted":    {byPolicy, steps(deleteQueue("dead", 0), deleteQueue("q", 0)), nil, nil},
 		"displaced":       {byPolicy, steps(policyFor("p", "^q", 1, `"message-ttl":1`)), nil, says("routes: policy 'p' would end the route for the dead letters of queue 'q'")},
 		"one key unbound": {shared, unbind("dlx", "a.dead", "a"), nil, says("the dead letters of queue 'a': exchange 'dlx' has no route for some or all")},
@@ -373,6 +377,13 @@ func TestDeletions(t *testing.T) {
 		"link displaced": {federated(""), steps(policyFor("all", "^", 1, `"ha-mode":"all"`)), nil, says("routes: policy 'all' " + ends)},
 		"upstream cleared": {federated(""), clear(parameter.ComponentUpstream, "shop"), nil,
 			says("deletes: the change would delete an unknown number of messages that wait at upstream 'shop' for exchange 'orders'", ends)},
+		"displaced earlier": {
+			append(federated(""), policyFor("all", "^", 1, `"ha-mode":"all"`), plain(&state.NoteSource{
+				Vhost: "/", Component: parameter.ComponentUpstream, Name: "shop",
+				Source: state.JobSource{Value: `{"uri":"amqp://far.invalid"}`, Exchange: "orders"},
+			})),
+			steps(plain(&state.ClearPolicy{Vhost: "/", Name: "fed"})), nil, says("messages that wait at upstream 'shop' for exchange 'orders'"),
+		},
 		"buffer stays":    {federated(`,"resource-cleanup-mode":"never"`), clear(parameter.ComponentUpstream, "shop"), nil, says(ends)},
 		"upstream edited": {federated(""), federated(`,"max-hops":2`)[1:2], nil, nil},
 	})

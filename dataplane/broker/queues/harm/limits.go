@@ -77,10 +77,14 @@ func (c *comparison) compareExpiry(q *queueChange) {
 		return
 	}
 	f := c.figuresOf(q.before)
-	if messages := messagesIn(q.before, c.nodes, f); messages != 0 && f.Consumers == 0 {
+	if f.Consumers > 0 {
+		return
+	}
+	c.expiring = append(c.expiring, q.after)
+	if messages := messagesIn(q.before, c.nodes, f); messages != 0 {
 		c.addForQueue(c.explainCount(info.Effect{
 			Kind: info.EffectDeletes, Cause: q.cause, Verb: "delete", Lead: "together with", Undo: undoOfDeletion(q.after, f),
-			Detail: fmt.Sprintf(", which has no consumer and expires after %d ms", q.has.Expires.Value), Remedy: "start a consumer first",
+			Detail: fmt.Sprintf(", unless a consumer comes within %d ms", q.has.Expires.Value), Remedy: "start a consumer first",
 		}, q.before, f), q.after, messages)
 	}
 }

@@ -37,11 +37,17 @@ func routeOfLetters(s *state.State, reach func(loss.Address) map[string]bool, so
 		facts.KeepsLetters = false // dead letters that wait for ever have no route either
 		return facts
 	})
-	outcome := t.Predict(loss.Arrival{Queue: loss.Name{VHost: source.Vhost, Name: source.Name}, Amount: loss.Amount{Messages: 1}, DeadLettered: true})
+	name := loss.Name{VHost: source.Vhost, Name: source.Name}
+	outcome := t.Predict(loss.Arrival{Queue: name, Amount: loss.Amount{Messages: 1}, DeadLettered: true})
 	switch {
 	case len(outcome.Losses) == 0:
 		return sureRoute
 	case len(outcome.Risks()) == 0:
+		return partialRoute
+	}
+	// The broker drops an expired message that returns to its own queue, but not one that a consumer has rejected.
+	targets, _ := t.Targets(t.Queue(name))
+	if _, returns := targets[source.Name]; returns {
 		return partialRoute
 	}
 	return noRoute
@@ -169,6 +175,21 @@ func (c *comparison) findEndedRoutes() {
 	}
 }
 
+// findRoutesToExpiringQueues finds the routes that end once the queues with a shorter expiry have expired, also the empty ones.
+func (c *comparison) findRoutesToExpiringQueues() {
+	if len(c.expiring) == 0 {
+		return
+	}
+	later := c.after.Clone()
+	for _, q := range c.expiring {
+		// A queue that the metadata refuse to delete does not expire either.
+		_ = later.TryInPlace(func() error { return nil }, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Expired: true})
+	}
+	expiry := newComparison(c.after, later, c.figuresOf, c.findings)
+	expiry.removalCause = "the new expiry of an unused queue"
+	expiry.findEndedRoutes()
+}
+
 func sameAlternate(was, now *state.Exchange) bool {
 	had, _ := routing.AlternateOf(was)
 	has, _ := routing.AlternateOf(now)
@@ -242,7 +263,7 @@ func (c *comparison) compareRouteOfLetters(was *state.Queue, to declare.DeadLett
 		return
 	}
 	e := info.Effect{
-		Kind: info.EffectRoutes, Cause: causeChange, Verb: "end", Lead: "the route for the dead letters of", Detail: ": " + c.whyNoRoute(was.Vhost, to),
+		Kind: info.EffectRoutes, Cause: c.removalCause, Verb: "end", Lead: "the route for the dead letters of", Detail: ": " + c.whyNoRoute(was.Vhost, to),
 	}
 	if to.Due {
 		e.Lead = "the route for the delayed messages in"
@@ -280,7 +301,10 @@ func (c *comparison) compareAlternate(vhost, name string) {
 		}
 		e.Detail = ": " + why
 	}
-	e.Cause, e.Remedy = c.blameExchangePolicies(was, now)
+	e.Cause = c.removalCause
+	if !sameAlternate(was, now) {
+		e.Cause, e.Remedy = c.blameExchangePolicies(was, now)
+	}
 	c.add(e, name, 0)
 }
 

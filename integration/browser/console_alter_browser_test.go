@@ -20,7 +20,7 @@ func TestConsoleAltersAQueue(t *testing.T) {
 	b.open("queues/%2F/jobs?tab=about")
 	b.click("Alter")
 	b.fill(map[string]string{"x-max-length": "5"})
-	b.sees("would drop up to 4 of its 9 messages")
+	b.sees("would drop up to 4 messages of queue 'jobs'")
 	b.fill(map[string]string{"x-max-length": "50", "x-message-ttl": ""})
 	b.sees("rabbitmqctl alter_queue --set x-max-length=50 --unset x-message-ttl jobs", "keep the time to live")
 	b.click("Alter it")

@@ -82,7 +82,7 @@ func (s scene) previewCountsTruly() {
 	s.set("name", "news", "pattern", "^news$", "apply-to", "all", "mode", "all")
 	s.sees("2 mirrors would come", "hold 100 messages", "1 exchange in the virtual host / would have this policy")
 	s.set("max-length", "10")
-	s.sees("drops up to 90 messages from queue 'news'")
+	s.sees("would drop up to 90 messages of queue 'news'")
 	s.fits("policy")
 	s.set("max-length", "")
 	s.submit("Add")

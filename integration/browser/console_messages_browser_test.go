@@ -138,6 +138,6 @@ func TestConsoleShowsMessagesAndPoliciesTruly(t *testing.T) {
 	b.open("policies")
 	b.click("Add a policy")
 	b.fill(map[string]string{"name": "p", "pattern": "^q", "priority": "1", "others": `{"max-length":9,"dead-letter-exchange":"dlx"}`})
-	b.sees("It weakens queue 'q'", "exchange 'dlx' does not exist")
+	b.sees("would change the overflow of queue 'q'", "exchange 'dlx' does not exist")
 	b.clean("messages and policies")
 }

@@ -116,7 +116,7 @@ func consoleChangesTopology(t *testing.T, c *cluster.Cluster, b *browser) {
 
 	b.open("exchanges/%2F/news")
 	b.click("Delete")
-	b.click("Delete")
+	b.submitAccepting("Delete", "the bindings of queue 'thumbnails'")
 	b.sees("news is deleted")
 	becomes(t, c, "exchanges/%2F/news", "Not Found", false)
 

@@ -86,14 +86,16 @@ async function ask(method, where, options) {
 }
 
 async function send(method, where, options = {}, repeated = false) {
-  const { body, signal, headers, anonymous } = options;
+  const { body, signal, headers, anonymous, accept = '' } = options;
   if (!anonymous) await prepare();
   const proof = anonymous || login === BY_PROXY ? {} : { Authorization: usesToken() ? login : `Basic ${login}` };
+  // With this header, the node refuses a change whose losses the header does not name.
+  const consent = method === 'GET' ? {} : { 'Warren-Accept': accept };
   let answer;
   try {
     answer = await fetch(new URL(where, base), {
       method, signal, credentials: 'same-origin', redirect: 'manual', cache: 'no-store',
-      headers: { 'X-Requested-With': 'warren-console', ...proof, ...(body === undefined ? {} : { 'Content-Type': 'application/json' }), ...headers },
+      headers: { 'X-Requested-With': 'warren-console', ...proof, ...consent, ...(body === undefined ? {} : { 'Content-Type': 'application/json' }), ...headers },
       body: body === undefined || body instanceof Blob ? body : JSON.stringify(body),
     });
   } catch (error) {
@@ -128,6 +130,7 @@ export function refused(status, said) {
   if (refusesLogin(status, said)) signOut();
   const refusal = new Refusal(status, inWords(String(said?.reason ?? said?.error ?? `The node answered with the status ${status}.`)));
   if (status === 401 && said?.detail) refusal.message = `Access refused: ${said.detail}.`; // the detail names the missing right
+  if (status === 409 && said?.error === 'unaccepted_loss') refusal.effects = said.effects;
   return refusal;
 }
 
@@ -140,21 +143,21 @@ export const post = (where, body, options) => ask('POST', where, { body, ...opti
 export const remove = (where, options) => ask('DELETE', where, options);
 
 // create and change are PUTs that the node refuses if the object exists already, or no longer. A plain PUT would replace it, or bring it back.
-export const create = (where, body) => put(where, body, { headers: { 'If-None-Match': '*' } });
-export const change = (where, body) => put(where, body, { headers: { 'If-Match': '*' } });
+export const create = (where, body, options) => put(where, body, { ...options, headers: { 'If-None-Match': '*' } });
+export const change = (where, body, options) => put(where, body, { ...options, headers: { 'If-Match': '*' } });
 
 // save writes a form that holds a whole object. seen is that object as the user saw it, or undefined for a new one. If somebody else has
 // changed the object since, their change is not overwritten.
-export async function save(where, body, seen) {
-  if (!seen) return create(where, body);
+export async function save(where, body, seen, options) {
+  if (!seen) return create(where, body, options);
   await requireUnchanged(where, seen);
-  return change(where, body);
+  return change(where, body, options);
 }
 
 // removeSeen removes an object unless somebody else has changed it since the user saw it.
-export async function removeSeen(where, seen) {
+export async function removeSeen(where, seen, options) {
   await requireUnchanged(where, seen);
-  return remove(where);
+  return remove(where, options);
 }
 
 async function requireUnchanged(where, seen) {

@@ -2,6 +2,7 @@
 
 import * as api from './api.js';
 import { chosen } from './choices.js';
+import { Consent } from './consent.js';
 import { draw, h } from './dom.js';
 import { button, command } from './parts.js';
 import { fieldOf } from './refusals.js';
@@ -10,7 +11,7 @@ const repaintPause = 500; // ms; a dialog may show figures of the screen behind 
 
 const mustBeSeenMark = 'data-must-be-seen';
 
-// mustBeSeen marks a preview that warns of a loss, so that a form which is submitted quickly stops to show it.
+// mustBeSeen marks a preview that warns of something for which the node does not refuse, so that a form which is submitted quickly stops to show it.
 export const mustBeSeen = (content) => h('div', { [mustBeSeenMark]: 'true' }, content);
 
 // failedPreview words the failure of a preview. If the server has not answered, a warning may be missing, so the failure must be seen.
@@ -25,13 +26,17 @@ const screen = () => location.hash.split('?')[0];
 // preview, given the values, returns a promise of what is shown below the form as it changes. fields draws the form's inner part; action, the word on its button, may depend on the values, and warns(values) says whether it destroys something; commandOf, given the values, is the line for the shell that does the same.
 // text may be a function, which keeps its figures up to date. A dialog closes when its screen is left. What it has begun then goes on, and
 // its outcome is told.
+// If the node refuses for a loss, the dialog asks for consent. run passes its second argument on as the options of its request, which then
+// accepts what the user has ticked. accepts names the losses that the dialog's own text states; effects are those of a refusal before it opened.
 /**
- * @param {{title: string, action: any, run: (values: any) => unknown, text?: any, danger?: boolean, warns?: (values: any) => unknown,
- *   fields?: (values: any) => unknown, commandOf?: (values: any) => string, preview?: (values: any) => Promise<any>, done?: any}} options
+ * @param {{title: string, action: any, run: (values: any, consent: {accept: string}) => unknown, accepts?: string, effects?: any[],
+ *   text?: any, danger?: boolean, warns?: (values: any) => unknown,
+ *   fields?: (values: any) => unknown, commandOf?: (values: any, accepted: string) => string, preview?: (values: any) => Promise<any>, done?: any}} options
  */
-export function dialog({ title, text, action, danger = false, warns, fields, commandOf, preview, run, done }) {
+export function dialog({ title, text, action, danger = false, warns, fields, commandOf, preview, run, done, accepts, effects }) {
   const box = document.createElement('dialog');
   const typed = new Map(); // what the user has put into each field, also into one that is not shown at present
+  const consent = new Consent();
   let failure = null; // {message, field}
   let busy = false;
   let foreseen = null;
@@ -63,27 +68,36 @@ export function dialog({ title, text, action, danger = false, warns, fields, com
   const values = () => (box.querySelector('form') ? Object.fromEntries(new FormData(box.querySelector('form'))) : {});
   const submit = async (event) => {
     event.preventDefault();
+    if (consent.isMissing) return;
     if (preview && outdated && !await mayGoOn()) return;
     const given = values();
     busy = true;
     failure = null;
     paint();
     try {
-      const result = await run(given);
+      const result = await run(given, { accept: [accepts, consent.accepted].filter(Boolean).join(',') });
       box.close();
       const said = typeof done === 'function' ? done(result) : done;
       if (said) tell(said);
     } catch (error) {
       if (error.status === undefined) console.error(error);
       if (!box.open) return tell(`${title.replace(/\?$/, '')}: ${error.message}`);
-      failure = { message: error.message, field: fieldOf(error, given) };
       busy = false;
+      if (error.effects) return JSON.stringify(given) === JSON.stringify(values()) ? askConsent(error.effects) : paint();
+      failure = { message: error.message, field: fieldOf(error, given) };
       paint();
       (box.querySelector('.field .error') ?? box.querySelector('footer')).scrollIntoView({ block: 'nearest' }); // a long form may hide the reason
       box.querySelector('[aria-invalid]')?.focus();
     }
   };
+  const askConsent = (refused) => {
+    consent.ask(refused);
+    paint();
+    box.scrollTop = box.scrollHeight;
+    box.querySelector('.losses')?.focus(); // not a checkbox, which the next key that is typed could tick
+  };
   const oninput = ({ target }) => {
+    consent.withdraw();
     if (target.type !== 'checkbox') typed.set(target.name, target.value);
     outdated = true;
     paint();
@@ -97,12 +111,13 @@ export function dialog({ title, text, action, danger = false, warns, fields, com
       text && h('p', { class: 'second small' }, typeof text === 'function' ? text() : text),
       inner.children,
       foreseen && h('div', { key: 'foreseen', class: outdated ? 'loading' : undefined }, foreseen),
-      commandOf && command(commandOf(v)),
+      commandOf && command(commandOf(v, consent.accepted)),
       failure && !atField && h('p', { key: 'failure', class: 'error', role: 'alert' }, failure.message),
       busy && h('p', { key: 'busy', class: 'second small' }, 'This can no longer be cancelled. It goes on if you close the dialog.'),
+      consent.draw(paint),
       h('footer', { key: 'footer' },
         button(busy ? 'Close the dialog' : 'Cancel', () => box.close()),
-        h('button', { type: 'submit', class: `button primary ${danger || warns?.(v) ? 'danger' : ''}`, disabled: busy || checking }, busy ? 'Working …' : typeof action === 'function' ? action(v) : action)));
+        h('button', { type: 'submit', class: `button primary ${danger || warns?.(v) || consent.accepted ? 'danger' : ''}`, disabled: busy || checking || consent.isMissing }, busy ? 'Working …' : typeof action === 'function' ? action(v) : action)));
   };
   // Fields depend on the values, and the values on the fields that are there. So the form is drawn until it agrees with itself.
   const paint = () => {
@@ -123,7 +138,8 @@ export function dialog({ title, text, action, danger = false, warns, fields, com
   paint();
   foresee();
   box.showModal();
-  if (danger) box.querySelector('footer .button').focus();
+  if (effects) askConsent(effects);
+  else if (danger) box.querySelector('footer .button').focus();
   else box.querySelector('input, select, textarea, button[type=submit]')?.focus();
 }
 

@@ -1,6 +1,7 @@
 // The dialogs that alter a queue in place, and that end its former declarations.
 
 import * as api from '../lib/api.js';
+import { described } from '../lib/consent.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { placed, plural } from '../lib/format.js';
@@ -11,10 +12,9 @@ import { keyFields, readKeys, withoutFields } from './keys.js';
 /**
  * @typedef {Record<string, any>} Queue
  * @typedef {{refresh: () => void}} Page
- * @typedef {{set?: Record<string, unknown>, unset?: string[], type?: string, durable?: boolean, finish?: boolean, force?: boolean,
- *   allow_overflow?: boolean}} Change the body of the request
+ * @typedef {{set?: Record<string, unknown>, unset?: string[], type?: string, durable?: boolean, finish?: boolean}} Change the body of the request
  * @typedef {{name: string, before: string, after: string}} Setting
- * @typedef {{changes: boolean, settings: Setting[], refusals: string[], warnings: string[]}} Plan
+ * @typedef {{changes: boolean, settings: Setting[], refusals: string[], warnings: string[], effects?: import('../lib/consent.js').Effect[]}} Plan
  */
 
 /**
@@ -43,24 +43,22 @@ function alter(page, q, at) {
       q.type !== 'stream' && field('Type', 'type', { value: q.type, options: [['classic', 'classic'], ['quorum', 'quorum']] }),
       !q.durable && h('div', { class: 'whole' }, check('Make it durable', 'durable')),
       h('fieldset', { class: 'fields whole' }, h('legend', {}, 'Usual arguments'), keyFields('queue', argumentsOf(q))),
-      field('Other arguments, as JSON', 'arguments', { text: true, whole: true, value: Object.keys(others).length > 0 ? JSON.stringify(others) : '' }),
-      h('div', { class: 'whole' }, check('Accept that a new limit drops messages', 'allow_overflow')),
-      h('div', { class: 'whole' }, check('Accept fewer copies or the loss of a policy’s settings', 'force'))),
+      field('Other arguments, as JSON', 'arguments', { text: true, whole: true, value: Object.keys(others).length > 0 ? JSON.stringify(others) : '' })),
     preview: async (values) => {
       const change = changeOf(q, values);
       return asksForChange(change) ? planView(await api.post(at + '/alter', { ...change, dry_run: true })) : null;
     },
-    commandOf: (values) => {
+    commandOf: (values, accepted) => {
       try {
-        return commandOf(q, Object.keys(values).length > 0 ? changeOf(q, values) : {});
+        return commandOf(q, Object.keys(values).length > 0 ? changeOf(q, values) : {}, accepted);
       } catch {
         return commandOf(q, {}); // the preview says what is wrong with the form
       }
     },
-    run: async (values) => {
+    run: async (values, consent) => {
       const change = changeOf(q, values);
       if (!asksForChange(change)) return { changes: false };
-      const plan = await api.post(at + '/alter', change);
+      const plan = await api.post(at + '/alter', change, consent);
       page.refresh();
       return plan;
     },
@@ -94,7 +92,7 @@ function changeOf(q, values) {
     set: Object.fromEntries(Object.entries(wanted).filter(([key, value]) => JSON.stringify(value) !== JSON.stringify(had[key]))),
     unset: Object.keys(had).filter((key) => !Object.hasOwn(wanted, key)),
     type: values.type === q.type ? undefined : values.type,
-    durable: values.durable === 'on', allow_overflow: values.allow_overflow === 'on', force: values.force === 'on',
+    durable: values.durable === 'on',
   };
 }
 
@@ -113,18 +111,19 @@ const asksForChange = ({ set = {}, unset = [], type, durable }) => Object.keys(s
 /**
  * @param {Queue} q
  * @param {Change} change
+ * @param {string} [accepted] the losses that the user has accepted
  */
-function commandOf(q, { set = {}, unset = [], type, ...flags }) {
+function commandOf(q, { set = {}, unset = [], type, ...flags }, accepted) {
   const options = [
     ...(q.vhost === '/' ? [] : ['-p', q.vhost]), ...Object.entries(set).flatMap(([key, value]) => ['--set', `${key}=${asText(value)}`]),
     ...unset.flatMap((key) => ['--unset', key]), ...(type ? ['--type', type] : []),
-    ...Object.entries(flags).filter(([, on]) => on).map(([flag]) => '--' + flag.replace('_', '-')),
+    ...Object.entries(flags).filter(([, on]) => on).map(([flag]) => '--' + flag), ...(accepted ? ['--accept', accepted] : []),
   ];
   return ['rabbitmqctl', 'alter_queue', ...options, ...(q.name.startsWith('-') ? ['--'] : []), q.name].map(shell).join(' ');
 }
 
-/** Shows the settings that change, and the refusals and warnings. @param {Plan} plan */
-function planView({ settings, refusals, warnings }) {
+/** Shows the settings that change, the refusals, the effects and the warnings. @param {Plan} plan */
+function planView({ settings, refusals, warnings, effects }) {
   const changed = settings.filter((s) => s.before !== s.after);
   /** @type {{head: string, cell: (s: Setting) => string}[]} */
   const columns = [
@@ -133,5 +132,6 @@ function planView({ settings, refusals, warnings }) {
   return h('div', {},
     changed.length > 0 && table(columns, changed),
     refusals.map((text) => notice('bad', `Refused: ${text}.`)),
+    effects?.map((effect) => notice('warn', described(effect))),
     warnings.map((text) => notice('warn', `Note: ${text}.`)));
 }

@@ -19,7 +19,7 @@ const argumentLines = (b) => Object.entries(b.arguments).map(([name, value]) => 
 const unbind = (b, done) => dialog({
   title: 'Remove this binding?', action: 'Remove', danger: true, done: 'The binding is removed',
   text: [`${b.source} no longer routes messages with the key “${b.routing_key}”`, argumentsOf(b) && [' and the arguments ', argumentsOf(b)], ` to ${placed(b.destination, b.vhost)}.`],
-  run: async () => { await api.remove(pathOf(b) + api.path`/${b.properties_key}`); done(); },
+  run: async (_, consent) => { await api.remove(pathOf(b) + api.path`/${b.properties_key}`, consent); done(); },
 });
 
 const columns = (end, changed) => [

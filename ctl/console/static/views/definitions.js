@@ -1,7 +1,8 @@
 // Definitions down and up.
 
 import * as api from '../lib/api.js';
-import { check, tell } from '../lib/dialog.js';
+import { described } from '../lib/consent.js';
+import { check, dialog, tell } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { download } from '../lib/download.js';
 import { bytes, plural } from '../lib/format.js';
@@ -54,13 +55,18 @@ class Definitions extends View {
   async import() {
     this.busy = true;
     this.paint();
-    try {
-      await api.post(`definitions${api.query({ skip_unsupported: this.skip })}`, this.file.bytes);
+    const { file, skip } = this;
+    const run = async (_, consent) => {
+      await api.post(`definitions${api.query({ skip_unsupported: skip })}`, file.bytes, consent);
       tell('The definitions are imported');
       this.file = this.report = null;
       this.refresh();
+    };
+    try {
+      await run();
     } catch (error) {
-      this.file.error = error.message;
+      if (error.effects) dialog({ title: `Import ${file.name}?`, action: 'Import', effects: error.effects, run });
+      else file.error = error.message;
     }
     this.busy = false;
     this.paint();
@@ -77,6 +83,7 @@ function outcome(r) {
   const more = r.lines.length + r.more - shown;
   return [
     h('p', { role: 'status' }, `${numbers.filter(([n]) => n > 0).map(([n, word]) => `${n} ${word}`).join(', ') || 'Nothing to do'}.`),
+    r.effects?.map((effect) => notice('warn', described(effect))),
     r.lines.slice(0, shown).map((l) => notice(marks[l.outcome], h('strong', {}, `${l.subject}: ${l.outcome}. `), l.reason, l.cure && h('span', { class: 'second' }, ` → ${l.cure}`))),
     more > 0 && h('p', { class: 'second small' }, `${more} more. rabbitmqctl import_definitions --dry-run lists all.`),
   ];

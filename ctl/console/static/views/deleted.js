@@ -105,10 +105,10 @@ class Deleted extends View {
     const returns = isVHost(d) ? 'It returns with its definitions, its permissions and its durable queues.'
       : `It returns with its bindings. If the name is taken, it returns under a name like ${d.name}.undeleted, and the bindings go to the present queue.`;
     dialog({
-      title: `Undelete ${titleOf(d)}?`, action: 'Undelete', commandOf: () => commandOf('undelete', d),
+      title: `Undelete ${titleOf(d)}?`, action: 'Undelete', commandOf: (_, accepted) => commandOf(accepted ? `undelete --accept ${shell(accepted)}` : 'undelete', d),
       done: (/** @type {Undeletion} */ u) => `${u.name} is back`, text: `${described(d)} ${returns}${d.copies === 0 ? ' Messages are missing, because no complete copy is left.' : ''}`,
-      run: async () => {
-        this.last = { deleted: d, undeleted: await whileKept(api.post(pathOf(d), {})) };
+      run: async (_, consent) => {
+        this.last = { deleted: d, undeleted: await whileKept(api.post(pathOf(d), {}, consent)) };
         this.paint();
         this.refresh();
         scrollTo(0, 0); // the outcome is above the list

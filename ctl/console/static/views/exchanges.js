@@ -3,7 +3,7 @@
 import * as api from '../lib/api.js';
 import { chart, rates } from '../lib/chart.js';
 import { chosen, sampled } from '../lib/choices.js';
-import { check, dialog, field, mustBeSeen, vhostField } from '../lib/dialog.js';
+import { check, dialog, field, vhostField } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { placed, rate } from '../lib/format.js';
 import { ListView } from '../lib/list.js';
@@ -91,7 +91,7 @@ const remove = (x, at, bindings) => dialog({
   title: `Delete ${placed(x.name, x.vhost)}?`, text: () => `Its ${bindings()} bindings go with it.${keptBy.get(x.type) ?? ''} Clients that publish to it fail.`, action: 'Delete', danger: true, done: `${x.name} is deleted`,
   preview: async () => {
     const { warning } = await api.get(at + '/dependents');
-    return warning && mustBeSeen(notice('warn', warning));
+    return warning && notice('warn', warning);
   },
-  run: async () => { await api.remove(at); location.hash = '#/exchanges'; },
+  run: async (_, consent) => { await api.remove(at, consent); location.hash = '#/exchanges'; },
 });

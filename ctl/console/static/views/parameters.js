@@ -111,9 +111,9 @@ export function editParameter(component, { all, vhosts, changed }, old) {
           { text: true, whole: true, value: Object.keys(rest).length > 0 ? JSON.stringify(rest, null, 2) : '' }, component.hint)),
       replaces(v) && notice('warn', `Replaces the ${word} ${v.name}.`),
     ],
-    run: async (/** @type {Values} */ v) => {
+    run: async (/** @type {Values} */ v, consent) => {
       const { vhost, name } = old ?? v;
-      await api.save(api.path`parameters/${component.name}/${vhost}/${name}`, { value: restorePasswords(valueOf(v), old?.value) }, old ?? replaces(v));
+      await api.save(api.path`parameters/${component.name}/${vhost}/${name}`, { value: restorePasswords(valueOf(v), old?.value) }, old ?? replaces(v), consent);
       changed();
     },
   });
@@ -127,8 +127,8 @@ export function editParameter(component, { all, vhosts, changed }, old) {
 export const removeParameter = (component, p, changed) => dialog({
   title: `Remove the ${component.word} ${placed(p.name, p.vhost)}?`, text: component.removal, action: 'Remove', danger: true, done: `The ${component.word} is removed`,
   commandOf: () => ctl('clear_parameter', p.vhost, component.name, p.name),
-  run: async () => {
-    await api.remove(api.path`parameters/${component.name}/${p.vhost}/${p.name}`);
+  run: async (_, consent) => {
+    await api.remove(api.path`parameters/${component.name}/${p.vhost}/${p.name}`, consent);
     changed();
   },
 });

@@ -120,9 +120,9 @@ function edit(kind, owner, rows, old) {
       const p = whole(v);
       return ctl(`set_${kind.command}`, p.vhost, ...[p.user, ...(kind.topic ? [p.exchange] : []), ...names.map((what) => p[what])].map((x) => x ?? ''));
     },
-    run: async (/** @type {Permission} */ v) => {
+    run: async (/** @type {Permission} */ v, consent) => {
       const { user, vhost, ...body } = whole(v);
-      await api.save(api.path`${kind.at}/${vhost}/${user}`, body, old ?? replaced(v));
+      await api.save(api.path`${kind.at}/${vhost}/${user}`, body, old ?? replaced(v), consent);
       owner.changed();
     },
   });
@@ -139,8 +139,8 @@ function remove(kind, owner, p) {
     title: kind.topic ? `Remove the topic permissions for ${p.exchange}?` : `Remove access to ${p.vhost}?`,
     text: kind.topic ? `${p.user} may then use any routing key with it.` : `${p.user} can no longer log in there.`,
     action: 'Remove', danger: true, done: 'The permissions are removed', commandOf: () => ctl(`clear_${kind.command}`, p.vhost, p.user, ...exchange),
-    run: async () => {
-      await api.remove(kind.topic ? api.path`${kind.at}/${p.vhost}/${p.user}/${exchange[0]}` : api.path`${kind.at}/${p.vhost}/${p.user}`);
+    run: async (_, consent) => {
+      await api.remove(kind.topic ? api.path`${kind.at}/${p.vhost}/${p.user}/${exchange[0]}` : api.path`${kind.at}/${p.vhost}/${p.user}`, consent);
       owner.changed();
     },
   });

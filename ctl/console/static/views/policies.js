@@ -2,6 +2,7 @@
 
 import * as api from '../lib/api.js';
 import { narrowed } from '../lib/choices.js';
+import { described } from '../lib/consent.js';
 import { dialog, field, mustBeSeen, vhostField } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, placed, plural } from '../lib/format.js';
@@ -95,8 +96,8 @@ class Policies extends View {
           'delayed-retry-type, delayed-retry-min, delayed-retry-max, delayed-retry-multiplier, federation-upstream, or any of the above'))),
       preview: (v) => foresee(kind, v, replaces(v), old),
       commandOf: (v) => [ctl(set, v.vhost), v.priority !== '0' && `--priority ${v.priority}`, `--apply-to ${v['apply-to']}`, shell(v.name || 'NAME'), shell(v.pattern || (old ? '' : 'PATTERN')), shell(JSON.stringify(tryDefinition(kind, v)))].filter(Boolean).join(' '),
-      run: async (v) => {
-        await api.save(api.path`${kind}/${v.vhost}/${v.name}`, bodyOf(kind, v), seen(v));
+      run: async (v, consent) => {
+        await api.save(api.path`${kind}/${v.vhost}/${v.name}`, bodyOf(kind, v), seen(v), consent);
         this.refresh();
       },
     });
@@ -107,7 +108,7 @@ class Policies extends View {
       title: `Remove the ${kinds[kind].one} ${placed(p.name, p.vhost)}?`, action: 'Remove', danger: true, done: 'The policy is removed', commandOf: () => ctl(kinds[kind].clear, p.vhost, p.name),
       text: `What it sets no longer applies to names that match ${p.pattern}. ${p.definition['ha-mode'] ? 'Queues that no other policy mirrors lose their mirrors.' : ''}`,
       preview: () => foreseeRemoval(kind, p),
-      run: async () => { await api.removeSeen(api.path`${kind}/${p.vhost}/${p.name}`, p); this.refresh(); },
+      run: async (_, consent) => { await api.removeSeen(api.path`${kind}/${p.vhost}/${p.name}`, p, consent); this.refresh(); },
     });
   }
 }
@@ -124,24 +125,24 @@ async function foresee(kind, v, replaces, old) {
     if (!replaced) throw error;
     return mustBeSeen(notice('warn', replaced, '. ', error.message));
   }
-  const { changes, unmirrored } = outcome;
+  const { changes, unmirrored, effects } = outcome;
   const bare = unmirrored > 0 && `${plural('queue', unmirrored)} ${unmirrored === 1 ? 'loses its' : 'lose their'} spare`;
-  const warnings = [...outcome.passed_over ?? [], ...outcome.warnings ?? [], ...singleCopies(outcome.single_copies)].map(emphasised);
+  const warnings = effects.map(emphasised);
   const first = (replaced || bare) && h('p', {}, replaced, replaced && bare && '; ', bare && h('strong', {}, bare), '.');
   const said = notice(first || warnings.length > 0 ? 'warn' : changes > 0 ? 'busy' : 'off', first, warnings,
     v['apply-to'] !== 'exchanges' && queuesForeseen(kind, v.vhost, outcome),
     ['exchanges', 'all'].includes(v['apply-to']) && outcome.exchanges && exchangesForeseen(v.vhost, outcome.exchanges));
-  return first || outcome.warnings?.length > 0 ? mustBeSeen(said) : said;
+  return replaced || effects.some((effect) => effect.kind === 'note') ? mustBeSeen(said) : said;
 }
 
 // foreseeRemoval warns of what queues would lose without a policy, also under another one that then applies.
 async function foreseeRemoval(kind, { vhost, name }) {
-  const { warnings } = await api.get(api.path`what-if/${'no-' + singular(kind)}/${vhost}/${name}`);
-  return warnings.length > 0 && mustBeSeen(notice('warn', warnings.map(emphasised)));
+  const { effects } = await api.get(api.path`what-if/${'no-' + singular(kind)}/${vhost}/${name}`);
+  return effects.length > 0 && notice('warn', effects.map(emphasised));
 }
 
 const singular = (kind) => (kind === 'policies' ? 'policy' : 'operator-policy');
-const emphasised = (text) => h('p', {}, h('strong', {}, `${text[0].toUpperCase()}${text.slice(1)}.`));
+const emphasised = (effect) => h('p', {}, h('strong', {}, described(effect)));
 
 const mostNamed = 8;
 const someOf = (names, all) => h('small', { class: 'quiet block' }, names.slice(0, mostNamed).join(', '), all > mostNamed && ' …');
@@ -156,15 +157,6 @@ function queuesForeseen(kind, vhost, { matches, changes, added, dropped, message
 }
 
 const exchangesForeseen = (vhost, { count: n, names }) => h('p', {}, wouldHave('exchange', n, vhost), someOf(names.map((name) => name || '(default)'), n));
-
-// singleCopies words the messages that would wait for a manual synchronisation, as a list of at most one warning.
-function singleCopies({ messages, queues, uncounted } = {}) {
-  const parts = [
-    queues > 0 && `up to ${plural('message', messages)} in ${plural('queue', queues)}`,
-    uncounted > 0 && `an unknown number of messages in ${plural('queue', uncounted)}`,
-  ].filter(Boolean);
-  return parts.length === 0 ? [] : [`${parts.join(' and ')} would have only one copy until you synchronise each queue, on its page or with rabbitmqctl sync_queue`];
-}
 
 const bodyOf = (kind, v) => ({ pattern: v.pattern, priority: /^-?[1-9]\d*$/.test(v.priority) ? parse(v.priority) : Number(v.priority), 'apply-to': v['apply-to'], definition: definitionOf(kind, v) });
 

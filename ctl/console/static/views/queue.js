@@ -3,6 +3,7 @@
 import * as api from '../lib/api.js';
 import { chart, levels, rates } from '../lib/chart.js';
 import { sampled } from '../lib/choices.js';
+import { acceptance } from '../lib/consent.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, duration, known, placed, plural, rate } from '../lib/format.js';
@@ -139,7 +140,7 @@ class Queue extends View {
     dialog({
       title: `Delete ${placed(name, vhost)}?`, action: 'Delete', danger: true, done: `${name} is deleted`, commandOf: () => ctl('delete_queue', vhost, name), text: () => text(this.data.queue),
       fields: undoNote(() => this.data.queue.durable && !this.data.queue.exclusive && !this.data.queue.auto_delete),
-      run: async () => { await api.remove(at); location.hash = '#/queues'; },
+      accepts: acceptance('deletes', name), run: async (_, consent) => { await api.remove(at, consent); location.hash = '#/queues'; },
     });
   }
 }

@@ -92,11 +92,11 @@ class User extends View {
         h('div', { class: 'fields' }, field('New password', 'password', { type: 'password', autocomplete: 'new-password', whole: true }, 'Leave it empty to keep the present one'), tagFields(user.tags)),
         warning(v),
       ],
-      run: async (v) => {
+      run: async (v, consent) => {
         const after = tagsOf(v, user.tags);
         const present = () => api.get(at).catch((error) => { if (error.status === 404) return user; throw error; }); // the change then says that the user is gone
         const tags = JSON.stringify(after) === JSON.stringify(user.tags) ? undefined : retagged((await present()).tags, user.tags, after);
-        await api.post(at + '/change', { password: v.password || undefined, tags });
+        await api.post(at + '/change', { password: v.password || undefined, tags }, consent);
         this.refresh();
       },
     });
@@ -106,7 +106,7 @@ class User extends View {
     dialog({
       title: `Delete ${user.name}?`, text: 'The user’s connections are closed, and the permissions are removed.', action: 'Delete', danger: true, done: `${user.name} is deleted`,
       fields: () => this.lockOut(user),
-      commandOf: () => ctl('delete_user', undefined, user.name), run: async () => { await api.remove(at); location.hash = '#/users'; },
+      commandOf: () => ctl('delete_user', undefined, user.name), run: async (_, consent) => { await api.remove(at, consent); location.hash = '#/users'; },
     });
   }
 }

@@ -135,7 +135,7 @@ const add = (user) => dialog({
     // As in RabbitMQ, the API gives the creator all permissions, unless the creator's permissions are kept outside the cluster.
     const permissions = api.path`permissions/${name}/${user}`;
     if (permit) await api.put(permissions, { configure: '.*', write: '.*', read: '.*' });
-    else await api.remove(permissions).catch((error) => { if (error.status !== 404) throw error; });
+    else await api.remove(permissions, { accept: 'lockout' }).catch((error) => { if (error.status !== 404) throw error; });
     location.hash = to(['vhosts', name]);
   },
 });
@@ -168,9 +168,10 @@ const remove = (v, note = undoNote()) => dialog({
   title: `Delete ${v.name}?`, action: 'Delete', danger: true, done: `${v.name} is deleted`, commandOf: () => ctl('delete_vhost', undefined, v.name),
   text: 'All its queues with their messages, exchanges, policies and permissions go with it, on all nodes. Its connections are closed.',
   fields: () => [field(`Type ${v.name} to go on`, 'name', { required: true }), note()],
-  run: async (/** @type {Values} */ { name }) => {
+  accepts: 'deletes,routes',
+  run: async (/** @type {Values} */ { name }, consent) => {
     if (name !== v.name) throw api.refusal(400, 'That is not its name.');
-    await api.remove(api.path`vhosts/${v.name}`);
+    await api.remove(api.path`vhosts/${v.name}`, consent);
     location.hash = '#/vhosts';
   },
 });

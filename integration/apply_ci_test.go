@@ -3,6 +3,7 @@
 package integration
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -82,5 +83,18 @@ func TestApplyInACluster(t *testing.T) {
 			t.Errorf("these queues are left:\n%s", left)
 		}
 		harness.ApplyEndsWith(t, 0, c, 3, empty, "--prune", "--dry-run")
+	})
+	t.Run("a queue that is down is not altered, and is pruned only with consent", func(t *testing.T) {
+		const file, empty = `{"queues":[{"vhost":"v","name":"lone","arguments":{%s}}]}`, `{"vhosts":[{"name":"v"}]}`
+		harness.ApplyEndsWith(t, 0, c, 1, fmt.Sprintf(file, ""))
+		master := c.Index(harness.NodesOf(c.Ctl(1, "-s", "list_queues", "-p", "v", "pid"))[0])
+		c.Kill(master)
+		other := master%3 + 1
+		cluster.Eventually(t, harness.Hang, "the queue is down", func() bool {
+			return strings.Contains(c.Tool("rabbitmqctl", other, "list_queues", "-p", "v", "state").Stdout, "down")
+		})
+		harness.HasAll(t, harness.ApplyEndsWith(t, 65, c, other, fmt.Sprintf(file, `"x-max-priority":5`)), "queue 'lone' in vhost 'v': it cannot be altered")
+		harness.HasAll(t, harness.ApplyEndsWith(t, 65, c, other, empty, "--prune"), "an unknown number of messages", "--accept deletes:lone")
+		harness.HasAll(t, harness.ApplyEndsWith(t, 0, c, other, empty, "--prune", "--accept", "deletes:lone"), "1 removed")
 	})
 }

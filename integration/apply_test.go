@@ -67,6 +67,7 @@ func TestApply(t *testing.T) {
 		harness.Holds(t, c, "full", 3)
 		harness.ApplyEndsWith(t, 0, c, 1, fmt.Sprintf(file, `"x-max-length":1`, ""), "--owner", "phases", "--accept", "drops:full")
 		harness.Holds(t, c, "full", 1)
+		harness.HasAll(t, c.Log(1), "change causes a loss")
 	})
 	t.Run("the caller is not locked out", func(t *testing.T) {
 		harness.HasAll(t, harness.ApplyEndsWith(t, 65, c, 1, `{"users":[{"name":"guest"}]}`), "lockout")

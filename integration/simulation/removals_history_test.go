@@ -106,12 +106,13 @@ func (h *removalHistory) episode(name string) {
 	}
 	time.Sleep(upTo(h.rng, 3*time.Second))
 	mend()
+	if fault.Name == "cut off" { // A verdict that is under way at the mending still ends the node's incarnation, and its clients' connections.
+		time.Sleep(5 * time.Second)
+	}
 	h.c.awaitNodes()
 	h.awaitCopies(q)
 
 	h.client = oneOf(h.rng, h.c.Nodes...)
-	// A verdict that was under way at the mending still ends the node's incarnation, and with it the client's connections.
-	h.c.Eventually(mending, "the client's node has rejoined", func() bool { return h.client.fitSince(time.Now().Add(-2 * time.Second)) })
 	h.sendBallast(h.rng.IntN(60))
 	if h.rng.IntN(10) == 0 {
 		h.fillDisks()

@@ -295,7 +295,7 @@ func TestABackupNamesAnUnfinishedRestore(t *testing.T) {
 }
 
 func TestRestoredPolicyDropsNoWaitingDeadLetter(t *testing.T) {
-	for pattern, want := range map[string]string{"^source$": "change the dead-lettering", "^amq.direct$": "change the alternate exchange"} {
+	for pattern, want := range map[string]string{"^source$": "end the route for the dead letters", "^amq.direct$": "end the route for the unroutable messages"} {
 		stageOn(t, 3, func(t *testing.T, c *Cluster) {
 			n, away, _ := c.roles()
 			n.putPolicy("restored", pattern, 9, `{"max-length":100,"federation-upstream-set":"all"}`)

@@ -58,6 +58,13 @@ const (
 	removalsForgotten = "removed messages are forgotten"
 )
 
+// The situations in which a change of the topology must have named its loss. changeEnds is followed by a kind of route.
+const (
+	changeCostsMessages = "a change costs messages"
+	changeCostsCopies   = "a change costs copies"
+	changeEnds          = "a change ends "
+)
+
 // outageEnded, followed by a mastership.OutageKind, is the situation in which an outage of that kind was checked.
 const outageEnded = "an outage ends as predicted: "
 

@@ -174,7 +174,9 @@ func (s *State) Clone() *State {
 	tableUnshare(&c.replays)
 	tableUnshare(&c.tombstones)
 	largeUnshare(&c.tombstoneByQueue)
+	// These lists are only appended to, so the two states may share their entries, but not their spare capacity.
 	c.destroyed, c.erasures = slices.Clip(s.destroyed), slices.Clip(s.erasures)
+	c.expired, c.finished = slices.Clip(s.expired), slices.Clip(s.finished)
 	for i, se := range c.sessions.vals {
 		own := *se
 		own.Done = slices.Clone(se.Done)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 )
@@ -21,6 +22,31 @@ func TestTryLeavesItsStateUnchanged(t *testing.T) {
 	}
 	if _, err := Try(m.s, t.Context().Err, &DeleteUser{Name: "tried"}); !errors.Is(err, ErrNotFound) {
 		t.Errorf("a command that would be refused gives %v", err)
+	}
+}
+
+// A trial runs while the cluster goes on. If the two shared the spare capacity of a list, the trial of a queue's deletion would overwrite the
+// entry of a real deletion, and a queue with messages would count as finished.
+func TestCloneAppendsToNoListOfItsOriginal(t *testing.T) {
+	s, lists := New(), map[string]func(*State) reflect.Value{}
+	for field := range reflect.TypeFor[State]().Fields() {
+		// Every command begins with a new list of changes, and the calendar is copied for each change.
+		if field.Type.Kind() != reflect.Slice || field.Name == "changes" || field.Name == "calendar" {
+			continue
+		}
+		lists[field.Name] = func(s *State) reflect.Value {
+			return reflect.NewAt(field.Type, reflect.ValueOf(s).Elem().FieldByIndex(field.Index).Addr().UnsafePointer()).Elem()
+		}
+		lists[field.Name](s).Set(reflect.MakeSlice(field.Type, 1, 2))
+	}
+	if lists["finished"] == nil {
+		t.Fatal("the list of finished queues was not found")
+	}
+	clone := s.Clone()
+	for name, of := range lists {
+		if list := of(clone); list.Pointer() == of(s).Pointer() && list.Cap() > list.Len() {
+			t.Errorf("a clone would append to its original's list %s", name)
+		}
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
@@ -222,9 +221,6 @@ func queueRefusal(vhost, name, reason string) admin.ImportLine {
 	return admin.ImportLine{Outcome: admin.ImportRefused, Subject: fmt.Sprintf("queue '%s' in vhost '%s'", name, vhost), Reason: reason}
 }
 
-// anyLogin matches the login of a URI, whatever characters it has. A refusal may quote a URI that is too malformed for package redact.
-var anyLogin = regexp.MustCompile(`://.*@`)
-
 // hideSecrets removes the passwords and tokens from the values and reasons of a report, which usually ends up in the log of a CI job.
 func hideSecrets(r admin.ApplyReport) admin.ApplyReport {
 	hide := func(name, value string) string {
@@ -239,7 +235,7 @@ func hideSecrets(r admin.ApplyReport) admin.ApplyReport {
 		}
 	}
 	for i, l := range r.Lines {
-		r.Lines[i].Reason = redact.Text(anyLogin.ReplaceAllString(l.Reason, "://"+redact.Hidden+"@"))
+		r.Lines[i].Reason = redact.Text(l.Reason)
 	}
 	return r
 }

@@ -60,7 +60,7 @@ func checkObject(name string, v any, fields []field) []string {
 		object, ok = map[string]any{}, true
 	}
 	if !ok {
-		return []string{fmt.Sprintf("%s should be an object, actually was %s", name, policy.ErlangTerm(v))}
+		return []string{fmt.Sprintf("%s should be an object, actually was %s", name, quoteTerm(v))}
 	}
 	var faults []string
 	for _, f := range fields {
@@ -82,7 +82,7 @@ func checkObject(name string, v any, fields []field) []string {
 	}
 	if len(unknown) > 0 {
 		slices.Sort(unknown)
-		faults = append(faults, fmt.Sprintf("Unrecognised terms %s in %s", policy.ErlangPairs(object, unknown), name))
+		faults = append(faults, fmt.Sprintf("Unrecognised terms %s in %s", quotePairs(object, unknown), name))
 	}
 	slices.Reverse(faults)
 	return faults
@@ -95,7 +95,7 @@ func checkSet(name string, v any) []string {
 		ok = true
 	}
 	if !ok {
-		return []string{fmt.Sprintf("%s should be list, actually was %s", name, policy.ErlangTerm(v))}
+		return []string{fmt.Sprintf("%s should be list, actually was %s", name, quoteTerm(v))}
 	}
 	var faults []string
 	for _, one := range list {

@@ -84,6 +84,29 @@ func TestPasswordsStayHidden(t *testing.T) {
 	}
 }
 
+// A refusal quotes the value that is in the wrong place, and ends up in the log and in the report of an import.
+func TestMisplacedValuesAreQuotedWithoutPassword(t *testing.T) {
+	for _, address := range []string{"amqp://u:secret@h", "amqp://u:secret/a b@h", "u:secret@h", "amqps://h?password=secret", "amqp://u:secreté@h"} {
+		for _, tc := range []struct{ component, value string }{
+			{ComponentUpstream, `"URI"`}, {ComponentUpstream, `{"url":"URI"}`}, {ComponentUpstream, `{"uri":{"a":"URI"}}`},
+			{ComponentUpstream, `{"uri":[["URI"]]}`}, {ComponentUpstream, `{"uri":"amqp://h","expires":"URI"}`},
+			{ComponentUpstream, `{"uri":"amqp://h","Password":"secret"}`}, {ComponentUpstreamSet, `{"uri":"URI"}`},
+			{ComponentUpstreamSet, `[{"upstream":"a","uri":"URI"}]`}, {ComponentShovel, `{"src_uri":"URI"}`},
+			{ComponentShovel, `{"src-uri":"amqp://","src-queue":"q","dest-uri":"amqp://","dest-publish-properties":{"uri":"URI"}}`},
+		} {
+			value := strings.ReplaceAll(tc.value, "URI", address)
+			// Text that is not ASCII is quoted as a list of bytes.
+			if _, err := Check(tc.component, "n", value); err == nil || strings.Contains(err.Error(), "cret") || strings.Contains(err.Error(), "99,114") {
+				t.Errorf("%s %s: %v", tc.component, value, err)
+			}
+		}
+	}
+	_, err := Check(ComponentUpstream, "n", `{"uri":"amqp://h","url":"amqp://u:secret@far/v","owner":"ann@example.com"}`)
+	if want := `[{<<"owner">>,<<"ann@example.com">>},{<<"url">>,<<"amqp://far/v">>}]`; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want the rest of the values: %s", err, want)
+	}
+}
+
 func TestErrorsQuoteNoPassword(t *testing.T) {
 	for _, uri := range []string{"amqp://u:hunter2/x#y@h", "amqp://u:hunter2?x@h", "amqp://u:%hunter2@h", "amqp://u:hunter2 x@h"} {
 		if _, err := ParseURI(uri); err == nil || strings.Contains(err.Error(), "hu") {

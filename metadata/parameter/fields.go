@@ -15,7 +15,7 @@ func decode(text []byte) (any, error) { return policy.DecodeJSON(string(text)) }
 // valid.
 
 func mismatchText(name, be string, v any) string {
-	return fmt.Sprintf("%s should be %s, actually was %s", name, be, policy.ErlangTerm(v))
+	return fmt.Sprintf("%s should be %s, actually was %s", name, be, quoteTerm(v))
 }
 
 func acceptAny(string, any) string { return "" }
@@ -182,7 +182,7 @@ func properties(name string, v any) string {
 		}
 	}
 	if len(unknown) > 0 {
-		return fmt.Sprintf("unrecognised properties, %s", policy.ErlangPairs(object, unknown))
+		return fmt.Sprintf("unrecognised properties, %s", quotePairs(object, unknown))
 	}
 	return ""
 }

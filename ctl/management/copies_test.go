@@ -96,6 +96,21 @@ func TestEvents(t *testing.T) {
 	}
 }
 
+func TestChangeOfAUserIsInTheHistoryOnlyForMonitoring(t *testing.T) {
+	a := newAPI(t, nil, admin.HandleList(admin.History, func(context.Context, history.Query) ([]history.Event, error) {
+		return []history.Event{
+			{Time: 1_800_000_000_000, Kind: history.Change, Node: "rabbit@b", Text: "the change deletes user 'ann'"},
+			{Time: 1_800_000_000_001, Kind: history.Change, VHost: "/", Node: "rabbit@b", Text: "queue 'q' was altered"},
+		}, nil
+	}))
+	for tag, seesUsers := range map[string]bool{"management": false, "policymaker": false, "monitoring": true, "administrator": true} {
+		body := ask(a, "GET", "/api/events", tag, "").Body.String()
+		if strings.Contains(body, "ann") != seesUsers || !strings.Contains(body, "was altered") {
+			t.Errorf("a user with the tag %s gets %s", tag, body)
+		}
+	}
+}
+
 func TestPromotionWithLossIsConfirmed(t *testing.T) {
 	promoted := false
 	a := newAPI(t, nil, append(queueHandlers(named("q", 1)),

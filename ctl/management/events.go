@@ -54,7 +54,7 @@ func (r *request) listEvents() (any, error) {
 }
 
 // events merges the histories of all running nodes. Users without the tag monitoring may not see the status of shovels and federation
-// links, so their failures (history.Bridge) are left out too.
+// links, so their failures (history.Bridge) are left out too. Neither do they see the changes outside virtual hosts, which are about users.
 func (r *request) events(q history.Query) ([]history.Event, error) {
 	if !has(r.user.Tags, monitoring) {
 		if len(q.Kinds) == 0 {
@@ -81,9 +81,14 @@ func (r *request) events(q history.Query) ([]history.Event, error) {
 	}) {
 		all = append(all, some)
 	}
-	// An event from before the last deletion of its virtual host belongs to an earlier virtual host of that name.
-	earlier := func(e history.Event) bool { return e.VHost != "" && e.Time <= deleted[e.VHost] }
-	return slices.DeleteFunc(history.Merge(q.Limit, all...), earlier), err
+	hidden := func(e history.Event) bool {
+		if e.VHost == "" {
+			return e.Kind == history.Change && !has(r.user.Tags, monitoring)
+		}
+		// An event from before the last deletion of its virtual host belongs to an earlier virtual host of that name.
+		return e.Time <= deleted[e.VHost]
+	}
+	return slices.DeleteFunc(history.Merge(q.Limit, all...), hidden), err
 }
 
 // vhostDeletions returns when each visible virtual host was last deleted. Older data belong to an earlier virtual host of the same name,

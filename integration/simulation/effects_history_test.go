@@ -78,8 +78,10 @@ func (h *effectsHistory) step(choose func(observation) topologyChange) {
 		}
 	}
 	change := choose(before)
-	if change.deletes != "" { // Messages with a time to live are in a queue only for a moment.
-		h.publishTo(change.deletes, 3)
+	doomed := before[change.deletes]
+	isFleeting := doomed.listed.hasShortTTL() && len(doomed.bodies) == 0 // such a queue has messages only for a moment
+	if isFleeting {
+		h.publishTo(change.deletes, 2) // too few for any length limit
 		before = h.observe()
 	}
 	way := oneOf(h.rng, change.interfaces()...)
@@ -87,7 +89,7 @@ func (h *effectsHistory) step(choose func(observation) topologyChange) {
 
 	told, proceed := way.try(h, change)
 	if proceed != nil {
-		if change.deletes == "" {
+		if !isFleeting {
 			time.Sleep(time.Second)
 			h.compare(change.what+", only tried through "+way.name, before, nil, h.observe(), announcement{})
 		}
@@ -104,11 +106,14 @@ func (h *effectsHistory) step(choose func(observation) topologyChange) {
 }
 
 // followDeletions remembers the messages of the queues that are gone. If the change has undeleted a queue, it adds that queue's messages to
-// the earlier observation, since they must not vanish on their return.
+// the earlier observation, since they must not vanish on their return, unless they would have expired without a dead letter exchange anyway.
 func (h *effectsHistory) followDeletions(change topologyChange, before, after observation) {
 	for name, q := range before {
 		if _, exists := after[name]; !exists {
 			h.deleted[name] = q.bodies
+			if _, deadLetters := q.listed.setting("dead-letter-exchange"); q.listed.hasShortTTL() && !deadLetters {
+				h.deleted[name] = nil
+			}
 		}
 	}
 	if name := change.undeletes; name != "" && !slices.Contains(h.undeletable(), name) {

@@ -42,10 +42,14 @@ var wordsOfKinds = map[info.EffectKind]*regexp.Regexp{
 	info.EffectRoutes:  regexp.MustCompile(`route|federation`),
 }
 
+// shortenedList matches a sentence that names only the first few of its queues.
+var shortenedList = regexp.MustCompile(`' and \d+ more`)
+
 // names reports whether the object was named in an effect of a kind.
 func (a announcement) names(name string, kind info.EffectKind) bool {
 	for line := range strings.Lines(a.output) {
-		if strings.Contains(line, "'"+name+"'") && wordsOfKinds[kind].MatchString(line) && !strings.HasSuffix(line, "...\n") {
+		isNamed := strings.Contains(line, "'"+name+"'") || shortenedList.MatchString(line)
+		if isNamed && wordsOfKinds[kind].MatchString(line) && !strings.HasSuffix(line, "...\n") {
 			return true
 		}
 	}

@@ -1,7 +1,6 @@
 package harm
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -239,10 +238,10 @@ func (c *comparison) compareSenders(vhost string, narrowed []string) {
 			narrowed = append(narrowed, b.Source)
 		}
 	}
+	maySend := c.senderFilter(vhost, affected)
 	for _, was := range c.before.VhostQueues(vhost) {
-		_, byPolicy := was.Effective.Raw("dead-letter-exchange")
-		if !byPolicy && !state.IsHoldingQueue(was.Name) && !bytes.Contains(was.Arguments, []byte("x-dead-letter-exchange")) {
-			continue // decoding the arguments of all queues would slow each deletion down
+		if !maySend(was) {
+			continue
 		}
 		if to := declare.SettingsFromRecord(was).DeadLetters; to.On && !to.Released && affected[to.Exchange] {
 			c.compareRouteOfLetters(was, to)

@@ -130,9 +130,10 @@ func obstacle(q *state.Queue, wanted check.QueueJSON, change declare.Change, typ
 }
 
 // completeUser returns the entry of an existing user with the user's present password, if the entry has none. An empty password_hash
-// counts as none, because that is how people remove the secrets from an export. Only "password": "" removes a password. The command, if it
-// is not nil, clears the limits that the entry's list of limits lacks.
-func completeUser(e entry, was userRecord) (admin.Definition, state.Command) {
+// counts as none, because that is how people remove the secrets from an export. An empty password in place of a present one is refused,
+// because that is what a job writes if its secret is not set. The command, if it is not nil, clears the limits that the entry's list of
+// limits lacks.
+func (p *planner) completeUser(e entry, was userRecord) (admin.Definition, state.Command) {
 	var keys map[string]json.RawMessage
 	var given struct {
 		Password     *string
@@ -143,7 +144,12 @@ func completeUser(e entry, was userRecord) (admin.Definition, state.Command) {
 		return e.Definition, nil // package check refuses the entry
 	}
 	hasHash := given.PasswordHash != nil && *given.PasswordHash != ""
-	if given.Password == nil && !hasHash && len(was.user.PasswordHash) > 0 {
+	needsPassword := !hasHash && len(was.user.PasswordHash) > 0
+	if needsPassword && given.Password != nil && *given.Password == "" {
+		p.refuse(refusal(e.object, "its password is empty, which would keep the user from logging in",
+			"fill the password in, or omit the key to keep the present one; 'rabbitmqctl clear_password' removes a password"))
+	}
+	if needsPassword && given.Password == nil {
 		for key := range keys {
 			if strings.EqualFold(key, "password_hash") || strings.EqualFold(key, "hashing_algorithm") {
 				delete(keys, key)

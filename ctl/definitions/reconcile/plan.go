@@ -138,7 +138,7 @@ func (p *planner) planImport(trial *state.Trial, entries []entry, existing map[o
 		user, isUser := existing[e.object].(userRecord)
 		switch {
 		case isUser:
-			completed, clearing := completeUser(e, user)
+			completed, clearing := p.completeUser(e, user)
 			definitions = append(definitions, completed)
 			if clearing != nil {
 				userLimits = append(userLimits, clearing)

@@ -90,7 +90,7 @@ func TestFifthAlterationNamesTheRemedy(t *testing.T) {
 func TestOmittedPasswordStays(t *testing.T) {
 	for keys, stays := range map[string]bool{
 		``: true, `,"password":null`: true, `,"password":"first"`: true, `,"Password_Hash":""`: true,
-		`,"password_hash":"","hashing_algorithm":"rabbit_password_hashing_sha512"`: true, `,"password":""`: false, `,"password":"second"`: false,
+		`,"password_hash":"","hashing_algorithm":"rabbit_password_hashing_sha512"`: true, `,"password":"second"`: false,
 	} {
 		c := newCluster(t)
 		c.apply(`{"users":[{"name":"u","password":"first"}]}`, pruning)
@@ -99,6 +99,19 @@ func TestOmittedPasswordStays(t *testing.T) {
 		if u.CheckPassword("first") != stays || len(u.Tags) != 1 || strings.Contains(printed(p), `[password "(hidden)">`) == stays {
 			t.Errorf("with %s, the user is %+v, and the plan says %s", keys, u, printed(p))
 		}
+	}
+}
+
+func TestEmptyPasswordDoesNotReplaceAPassword(t *testing.T) {
+	const empty = `{"users":[{"name":"u","password":""}]}`
+	c := newCluster(t)
+	c.apply(empty, pruning)
+	if p := c.plan(empty, pruning); p.IsRefused() || p.Report.Differs() {
+		t.Errorf("for a user without a password, the plan says:\n%s", printed(p))
+	}
+	c.apply(`{"users":[{"name":"u","password":"first"}]}`, pruning)
+	if p := c.plan(empty, pruning); !p.IsRefused() || !strings.Contains(printed(p), "its password is empty") {
+		t.Errorf("for a user with a password, the plan says:\n%s", printed(p))
 	}
 }
 

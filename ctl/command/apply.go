@@ -77,6 +77,9 @@ func runApply(cc *cli.Context, env Env) error {
 	}
 	c := &call{env: env, parsedArgs: parsedArgs{args: cc.Args().Slice()}}
 	text, err := readDefinitions(c)
+	if unreadable, ok := errors.AsType[*exitError](err); ok { // import_definitions has RabbitMQ's status for such a file
+		unreadable.status = exitDataErr
+	}
 	if err != nil {
 		return err
 	}
@@ -220,7 +223,12 @@ func (a *applyAPI) unanswered(err error) error {
 func (a *applyAPI) failure(response *http.Response, reason string) error {
 	switch code := response.StatusCode; {
 	case code == http.StatusUnauthorized:
-		return errorf(exitNoPerm, "%s has refused the login: %s. The user needs the tag administrator", a.base, cmp.Or(reason, response.Status))
+		login := userVariable + " and " + passwordVariable
+		if a.token != "" {
+			login = tokenVariable
+		}
+		return errorf(exitNoPerm, "%s has refused the login: %s. Check %s, and that the user has the tag administrator",
+			a.base, cmp.Or(reason, response.Status), login)
 	case code == http.StatusNotFound || code == http.StatusMethodNotAllowed:
 		return errorf(exitUnavailable, "%s does not offer /api/apply, so nothing was changed. The URL must be that of a node of Warren 0.9.0 or later", a.base)
 	case reason == "":

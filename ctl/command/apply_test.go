@@ -89,7 +89,7 @@ func TestApplyExitStatuses(t *testing.T) {
 		{200, `{}`, exitUnavailable, "without a report"},
 		{302, ``, exitUnavailable, "without a redirect"},
 		{400, `{"reason":"not JSON"}`, exitDataErr, "not JSON"},
-		{401, `{"reason":"Login failed"}`, exitNoPerm, "Login failed"},
+		{401, `{"reason":"Login failed"}`, exitNoPerm, "Login failed. Check WARREN_USER and WARREN_PASSWORD"},
 		{404, `{"error":"Object Not Found","reason":"Not Found"}`, exitUnavailable, "Warren 0.9.0 or later"},
 		{503, `{"reason":"applied only in part"}`, exitTempFail, "applied only in part"},
 		{504, `timeout`, exitUnavailable, "repeating the command"},
@@ -97,6 +97,13 @@ func TestApplyExitStatuses(t *testing.T) {
 		if out, status := runApplyWith(t, answering(t, tc.code, tc.body), "-"); status != tc.status || !strings.Contains(out, tc.want) {
 			t.Errorf("%d %s gives the status %d and %q, want %d and %q", tc.code, tc.body, status, out, tc.status, tc.want)
 		}
+	}
+}
+
+func TestApplyRefusesAMissingFile(t *testing.T) {
+	job, file := answering(t, http.StatusOK, `{"outcome":"applied"}`), filepath.Join(t.TempDir(), "missing.json")
+	if out, status := runApplyWith(t, job, file); status != exitDataErr || !strings.Contains(out, file) {
+		t.Errorf("the status is %d, and the output %q", status, out)
 	}
 }
 

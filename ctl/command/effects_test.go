@@ -48,6 +48,7 @@ func TestSetPolicyWarnsOfItsEffects(t *testing.T) {
 		"": nil,
 		"Warning: policy 'p' drops up to 2 messages of queue 'a'; wait\n": effectOn(info.EffectDrops, "", "a"),
 		"run: warren messages replay --removed maxlen --vhost / 'a b'\n":  effectOn(info.EffectDrops, info.UndoReplay, "a b"),
+		"Warning: policy 'p' drops up to 2 messages of queue 'gone'\n":    effectOn(info.EffectDeletes, "", "gone"),
 		"run: rabbitmqctl undelete --vhost / -- -c\n":                     effectOn(info.EffectDeletes, info.UndoUndelete, "-c"),
 		sync + "'a b'\n" + sync + "-- -c\n":                               effectOn(info.EffectUnsynchronised, "", "a b", "-c"),
 		"Do the same for 2 more queues":                                   effectOn(info.EffectUnsynchronised, "", "1", "2", "3", "4", "5", "6", "7"),

@@ -48,6 +48,7 @@ func (a alterationAdmin) plan(ctx context.Context, r admin.AlterRequest, row fun
 		nodes := a.prober.Members()
 		declarers = why.FormerDeclarersOf(a.prober.Gather(ctx, nodes, admin.ReportFormerDeclarers), nodes)
 	}
+	began := a.n.Now()
 	for i, plan := range a.n.Masters.PlanAlterations(ctx, queues, alteration) {
 		q := queues[i]
 		if len(plan.Refusals) > 0 && r.Matching != "" && a.wasDeleted(q) { // a queue that a pattern found has been deleted since
@@ -56,7 +57,7 @@ func (a alterationAdmin) plan(ctx context.Context, r admin.AlterRequest, row fun
 		if r.Finish && plan.Changes {
 			plan.Warnings = append(plan.Warnings, declarers.FinishWarnings(q, r.HideClients)...)
 		}
-		plan.Effects = a.withAvailableUndo(plan.Effects)
+		plan.Effects = a.withAvailableUndo(plan.Effects, began)
 		if err := row(plan); err != nil {
 			return err
 		}
@@ -75,6 +76,7 @@ func (a alterationAdmin) alter(ctx context.Context, r admin.AlterRequest, row fu
 	if err != nil {
 		return err
 	}
+	began := a.n.Now()
 	var rows sync.Mutex
 	group, stopped := errgroup.WithContext(ctx)
 	group.SetLimit(alterationsAtOnce)
@@ -99,7 +101,7 @@ func (a alterationAdmin) alter(ctx context.Context, r admin.AlterRequest, row fu
 			}
 			rows.Lock()
 			defer rows.Unlock()
-			plan.Effects = a.withAvailableUndo(plan.Effects)
+			plan.Effects = a.withAvailableUndo(plan.Effects, began)
 			return row(plan)
 		})
 	}

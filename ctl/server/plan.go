@@ -25,6 +25,8 @@ const (
 	countTimeout = 3 * time.Second
 	// mostLossEvents is how many events of the history the losses of one change get. The log has all of them.
 	mostLossEvents = 20
+	// replayMargin is how long before a change the replay of its dropped messages starts, since a master's time may differ a little from this node's.
+	replayMargin = time.Second
 )
 
 // carryOut calls do, which has the effect of cmd on the metadata, unless the request is a dry run or has not accepted the losses.
@@ -125,7 +127,7 @@ func (a *adapter) judge(ctx context.Context, before, after *state.State) []info.
 	}
 	counting, cancel := withShareOfTime(ctx, wait)
 	defer cancel()
-	effects := a.withAvailableUndo(a.n.Masters.Effects(counting, before, after))
+	effects := a.withAvailableUndo(a.n.Masters.Effects(counting, before, after), a.n.Now())
 	if by := rights.FromContext(ctx); by != nil && by.IsInternal() {
 		effects = append(harm.Lockouts(effects, by.User().Name), effects...)
 	}
@@ -135,8 +137,9 @@ func (a *adapter) judge(ctx context.Context, before, after *state.State) []info.
 	return effects
 }
 
-// withAvailableUndo takes the ways to undo out of the effects that this node's configuration or the cluster's feature flags rule out.
-func (a *adapter) withAvailableUndo(effects []info.Effect) []info.Effect {
+// withAvailableUndo takes the ways to undo out of the effects that this node's configuration or the cluster's feature flags rule out. It gives
+// each remaining replay its start. began must not be later than the change.
+func (a *adapter) withAvailableUndo(effects []info.Effect, began time.Time) []info.Effect {
 	var keepsRemoved bool
 	a.n.View(func(s *state.State) {
 		keepsRemoved = s.FeatureEnabled(state.FeatureRelease9) && a.cfg.Config.KeepRemovedBytes > 0
@@ -145,6 +148,8 @@ func (a *adapter) withAvailableUndo(effects []info.Effect) []info.Effect {
 		replays := e.Undo == info.UndoReplay || e.Undo == info.UndoReplayExpired
 		if a.n.DeletionRetention() == 0 || (replays && !keepsRemoved) {
 			effects[i].Undo = ""
+		} else if replays {
+			effects[i].Since = began.Add(-replayMargin).UTC().Format(time.RFC3339)
 		}
 	}
 	return effects

@@ -7,12 +7,18 @@ import (
 )
 
 // Warning words an effect of a change that has been made, with the command that brings the messages back. An effect without such a
-// command gets its remedy instead. node is the node that the command is to ask, or empty.
+// command gets its remedy instead, unless that comes too late. node is the node that the command is to ask, or empty.
 func Warning(e info.Effect, node string) string {
+	if e.Undo == "" && e.Kind == info.EffectDeletes { // the remedy says what to do before the deletion
+		return e.String()
+	}
 	if e.Undo == "" {
 		return e.WithRemedy(e.String())
 	}
 	options, queue := " --vhost "+Quote(e.VHost), "QUEUE"
+	if e.Since != "" {
+		options = " --since " + Quote(e.Since) + options
+	}
 	if node != "" {
 		options = " -n " + Quote(node) + options
 	}

@@ -94,6 +94,9 @@ type Effect struct {
 	// Remedy says how to avoid the effect. It may be empty.
 	Remedy string `json:"remedy,omitempty"`
 	Undo   Undo   `json:"undo,omitempty"`
+	// Since is a time shortly before the change, in the format of RFC 3339. It is set if Undo is a replay, which is to leave out the messages
+	// that were removed earlier.
+	Since string `json:"since,omitempty"`
 }
 
 // Messages returns the most messages that the effect concerns in all its objects, or UnknownMessages.

@@ -217,6 +217,25 @@ func TestLimits(t *testing.T) {
 	})
 }
 
+// The broker drops a dead letter that returns to a queue which it has left, unless a consumer has rejected it on the way.
+func TestOverflowIntoALoopOfRetriesIsDropped(t *testing.T) {
+	work, limit := queueWith("work", lettersTo("retry", nil)), steps(policyFor("p", "^work", 0, `"max-length":10`))
+	retryTo := func(target string) step {
+		return queueWith("retry", lettersTo(target, door.Table{"x-message-ttl": int64(5000)}))
+	}
+	const moved = "dead-letters: policy 'p' would dead-letter up to 90 messages of queue 'work' to queue 'retry'"
+	full := figuresByName{"work": backlog(100)}
+	run(t, map[string]scenario{
+		"a loop": {
+			steps(work, retryTo("work")), limit, full,
+			says("drops: policy 'p' would drop up to 90 messages of queue 'retry', because they arrive as dead letters, expire, and", moved),
+		},
+		"a chain":     {steps(work, retryTo("parked"), queueWith("parked", nil)), limit, full, says(moved)},
+		"a consumer":  {steps(work, retryTo("work")), limit, figuresByName{"work": backlog(100), "retry": {Known: true, Consumers: 1}}, says(moved)},
+		"a retention": {steps(work, queueWith("retry", door.Table{"x-message-ttl": int64(5000)})), limit, full, says(moved)},
+	})
+}
+
 // The queue is empty, and its former master on node b may still have its messages.
 func TestMessagesThatMayReturnAreAtRisk(t *testing.T) {
 	missing, more := info.Figures{Known: true, Lost: 2000}, info.Figures{Known: true, Lost: 2000, LostMore: true}

@@ -2,6 +2,7 @@ package harm
 
 import (
 	"fmt"
+	"slices"
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/declare"
@@ -14,6 +15,9 @@ import (
 )
 
 // This file finds the messages that stricter limits remove: a length limit, a stream's retention, and a queue's expiry.
+
+// avoidOverflow is the remedy for the messages that a new length limit pushes out.
+const avoidOverflow = "let the consumers work the backlog off, choose a higher limit, or use the overflow reject-publish"
 
 var unboundedAmount = loss.Amount{Messages: loss.Unbounded, Bytes: loss.Unbounded}
 
@@ -105,10 +109,13 @@ func (c *comparison) predictOverflow() {
 			arrivals = append(arrivals, loss.Arrival{Queue: name, Amount: amount, DeadLettered: true})
 		}
 	}
+	// The due messages of an undeleted queue have usually been rejected once, and so may go round a loop of retries.
+	undeletes := slices.ContainsFunc(arrivals, func(a loss.Arrival) bool { return a.DeadLettered })
 	described := map[uint64]*loss.Queue{}
 	topology := topologyOf(c.after, c.reachAfter, func(q *state.Queue) *loss.Queue {
 		if described[q.ID] == nil {
 			described[q.ID] = c.describeTarget(q, changed[loss.Name{VHost: q.Vhost, Name: q.Name}], refilled[q.ID])
+			described[q.ID].Expires = !undeletes && !refilled[q.ID] && c.passesOnByExpiry(q)
 		}
 		return described[q.ID]
 	})
@@ -169,6 +176,12 @@ func (c *comparison) describeTarget(q *state.Queue, change *queueChange, refille
 	return facts
 }
 
+// passesOnByExpiry reports whether the messages that arrive in a queue expire and are dead-lettered again, as in a queue for retries.
+func (c *comparison) passesOnByExpiry(q *state.Queue) bool {
+	settings := declare.SettingsFromRecord(q)
+	return settings.TTL.Set && settings.DeadLetters.On && c.figuresOf(q).Consumers == 0
+}
+
 // lowerLimit returns the lower of two limits, where nil is no limit.
 func lowerLimit(a, b *int64) *int64 {
 	if a == nil || (b != nil && *b < *a) {
@@ -184,6 +197,9 @@ func (c *comparison) addOverflowLoss(origin *queueChange, l loss.Loss) {
 	switch {
 	case l.ByRouting: // nearly every dead letter exchange has a route for some keys only
 		e.Kind, e.Verb, e.Undo, e.Detail = info.EffectDeadLetters, "dead-letter", "", ", and those whose routing key has no route are dropped"
+	case l.Cause == loss.Expired && at != origin.after:
+		e.Undo, e.Detail = "", ", because they arrive as dead letters, expire, and then have no route except back to a queue that they have left"
+		e.Remedy = avoidOverflow
 	case l.Cause == loss.Expired:
 		e.Detail, e.Remedy = c.explainDueLoss(origin)
 		e.Undo = undoOfDrop(at, info.UndoReplayExpired)
@@ -198,7 +214,7 @@ func (c *comparison) addOverflowLoss(origin *queueChange, l loss.Loss) {
 		if f.MessagesUnacknowledged > 0 {
 			e.Detail += ", if consumers give back the messages that they hold"
 		}
-		e.Remedy = "let the consumers work the backlog off, choose a higher limit, or use the overflow reject-publish"
+		e.Remedy = avoidOverflow
 		if origin.tombstone != nil {
 			e.Remedy = "set a policy of a higher priority without that limit for this name first"
 		}

@@ -351,7 +351,7 @@ func compareMissing(a, b missingKey) int {
 // rather than stop its consumers.
 func (p *Process) withholdsAckRelease() bool {
 	throttled := func(n *node) bool { return n.throttled }
-	return p.tooFewInSync && (p.set.Majority || (p.set.Reserve && !slices.ContainsFunc(p.order, throttled)))
+	return p.tooFewInSync && (p.set.Majority || (p.set.Reserve && !slices.ContainsFunc(p.peers, throttled)))
 }
 
 // OpStable implements Events. It releases everything that waited for the removals up to op: the nodes' Acks, finished dead letters, and the
@@ -366,7 +366,7 @@ func (p *Process) OpStable(op Op) {
 	if !p.active() {
 		return
 	}
-	for _, n := range p.order {
+	for _, n := range p.peers {
 		n.releaseAcks()
 	}
 	p.letters.confirm()

@@ -170,9 +170,9 @@ func (p *Process) nodeAttached(n *node) {
 // calls and origins end.
 func (p *Process) nodeDown(n *node) {
 	delete(p.nodes, n.id)
-	for i := range p.order {
-		if p.order[i] == n {
-			p.order = append(p.order[:i], p.order[i+1:]...)
+	for i := range p.peers {
+		if p.peers[i] == n {
+			p.peers = append(p.peers[:i], p.peers[i+1:]...)
 			break
 		}
 	}
@@ -236,7 +236,7 @@ func (p *Process) takeBack(seq uint64, u unacked, delayed bool) {
 	if delayed {
 		p.scheduleRetry(seq)
 	} else {
-		p.ready.giveBack(seq)
+		p.order.giveBack(seq)
 	}
 }
 
@@ -247,7 +247,7 @@ func (p *Process) serveIfAttached() {
 		p.closeOrphans()
 		return
 	}
-	for _, n := range p.order {
+	for _, n := range p.peers {
 		if n.awaited {
 			return
 		}
@@ -266,7 +266,7 @@ func (p *Process) serveIfAttached() {
 // messages that the frozen queue has ignored.
 func (p *Process) unfreeze() {
 	p.frozenBy = nil
-	for _, n := range p.order {
+	for _, n := range p.peers {
 		n.requestNewSession()
 	}
 }

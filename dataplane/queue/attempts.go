@@ -253,17 +253,17 @@ func (p *Process) returns(seq uint64) int {
 func (p *Process) requeue(seq uint64, m *protocol.Ack, carried bool) {
 	switch {
 	case carried:
-		p.ready.giveBack(seq)
+		p.order.giveBack(seq)
 	case m.Unseen, m.Cause == protocol.NoPenalty && p.waivesAttempt(seq):
 		p.attempts.withdraw(seq)
-		p.ready.giveBack(seq)
+		p.order.giveBack(seq)
 	case p.endAtDeliveryLimit(seq):
 	case p.set.Retry.delays(m.Cause):
 		p.scheduleRetry(seq)
 	case m.ByClient && p.opt.Attempts != nil && !p.set.DeliveryLimit.Set:
-		p.ready.requeueAtTail(seq)
+		p.order.requeueAtTail(seq)
 	default:
-		p.ready.giveBack(seq)
+		p.order.giveBack(seq)
 	}
 }
 

@@ -266,7 +266,7 @@ func (p *Process) grant(n *node, m *protocol.CreditGrant) {
 // dispatch reports whether it stopped only because it has done enough for one Flush.
 func (p *Process) dispatch() (more bool) {
 	if p.turns.begin() {
-		p.ready.recallBehind() // messages that the previous active consumers requeued come first
+		p.order.recallBehind() // messages that the previous active consumers requeued come first
 	}
 	passed := p.consumers.passed
 	p.consumers.passed = nil

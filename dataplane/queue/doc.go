@@ -56,7 +56,7 @@
 // # Parts
 //
 // The parts of a Process share its term. Its kind says what becomes of stored messages: plain, table, delayLine or
-// stream. ready orders the messages, attempts counts their deliveries, letters sends the dead ones on, and restores
+// stream. Its order chooses among the ready messages, ready reads them, attempts counts their deliveries, letters sends the dead ones on, and restores
 // counts those of backups. node is the session with one node, and consumers and turns choose who gets the next message.
 // A waitlist has the messages that wait for a [Retry]. A [Restore] fills the queue from outside.
 package queue

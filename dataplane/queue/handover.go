@@ -44,7 +44,7 @@ func (p *Process) hasUnofferedExpiring() bool {
 // pauseNodes asks each node for its receipt, unless nothing that a move could lose was sent to the node (inFlightKinds). A node that awaits
 // the answer to a purge is asked only after that answer, so that the receipt covers it.
 func (p *Process) pauseNodes() {
-	for _, n := range p.order {
+	for _, n := range p.peers {
 		purges := slices.ContainsFunc(p.purges, func(a purgeAnswer) bool { return a.node == n })
 		if n.paused || !n.sent.answers || purges {
 			continue
@@ -59,7 +59,7 @@ func (p *Process) pauseNodes() {
 // automatic acknowledgement, which a move would lose.
 func (p *Process) MissingReceipts() (all, atRisk []string) {
 	delivering := p.handingOver && p.hasUnofferedExpiring()
-	for _, n := range p.order {
+	for _, n := range p.peers {
 		// No receipt is needed from a node that has answered its Pause or has nothing to lose, unless more deliveries are to come.
 		if !delivering && n.receiptsOwed == 0 && (n.paused || !n.sent.answers) {
 			continue
@@ -74,7 +74,7 @@ func (p *Process) MissingReceipts() (all, atRisk []string) {
 
 // AwaitsPausedNode reports whether a paused node still owes its receipt. A postponed handover continues when none does.
 func (p *Process) AwaitsPausedNode() bool {
-	return slices.ContainsFunc(p.order, func(n *node) bool { return n.paused && n.receiptsOwed > 0 })
+	return slices.ContainsFunc(p.peers, func(n *node) bool { return n.paused && n.receiptsOwed > 0 })
 }
 
 // takeReceipt notes that a node has received everything up to its oldest unanswered Pause or Resume.
@@ -103,7 +103,7 @@ func (n *node) resume() {
 // way. Those nodes stay paused, so that the next BeginHandover does not have to wait for them again.
 func (p *Process) PostponeHandover() {
 	p.handingOver = false
-	for _, n := range p.order {
+	for _, n := range p.peers {
 		if !n.sent.messages {
 			n.resume()
 		}
@@ -114,7 +114,7 @@ func (p *Process) PostponeHandover() {
 // CancelHandover gives the planned move up, and lets the queue serve all nodes again.
 func (p *Process) CancelHandover() {
 	p.PostponeHandover()
-	for _, n := range p.order {
+	for _, n := range p.peers {
 		n.resume()
 	}
 }
@@ -132,7 +132,7 @@ func (p *Process) EndsWithMove(cancels func(args []byte) bool) bool {
 	if !p.opt.AutoDelete || p.consumers.count == 0 {
 		return false
 	}
-	for _, n := range p.order {
+	for _, n := range p.peers {
 		for _, c := range n.consumers {
 			if !cancels(c.args.Args) {
 				return false

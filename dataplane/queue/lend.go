@@ -2,8 +2,6 @@ package queue
 
 import (
 	"errors"
-	"iter"
-	"math"
 	"slices"
 
 	"warren/dataplane/queue/selection"
@@ -28,7 +26,7 @@ func (p *Process) CanLend() bool {
 // StateOf returns the state of the message at a position, and how often it was given back. It may be called only if
 // IsActingMaster is true.
 func (p *Process) StateOf(seq uint64) (_ selection.State, returns int) {
-	if at, ok := p.b.Next(seq); !ok || at != seq {
+	if !p.holds(seq) {
 		return selection.Gone, 0
 	}
 	_, held := p.unacked[seq]
@@ -88,7 +86,7 @@ func (p *Process) PutBack(seq uint64) {
 		}
 		p.ready.unseen[seq] = struct{}{}
 	}
-	p.ready.giveBack(seq)
+	p.order.giveBack(seq)
 }
 
 // Discard removes lent messages, as a consumer would, and returns the barrier that makes the removal stable. They count
@@ -132,77 +130,27 @@ func (a notReadyCheck) taken(seq uint64) bool {
 	return a.p.taken(seq)
 }
 
-// Reorders reports whether consumers may get the messages in another order than that of their positions. That is so in a priority queue,
-// which has levels, and while messages are requeued at the tail (behind).
-func (p *Process) Reorders() bool { return p.ready.levels != nil || p.ready.behind.Len() > 0 }
+// Reorders reports whether DeliveryOrder may differ from the order of the positions. That is so in a priority queue, and while messages
+// are requeued at the tail.
+func (p *Process) Reorders() bool { return p.order != nil && p.order.reorders() }
 
 // DeliveryOrder returns the positions of ready messages below end in the order of their delivery: at most count of them, after
 // the first skip. known is false while the new master of a priority queue sorts its messages.
 func (p *Process) DeliveryOrder(end uint64, skip, count int) (seqs []uint64, known bool) {
-	if p.ready.levels != nil && !p.ready.scanned {
+	all := p.order.inTurn()
+	if all == nil {
 		return nil, false
 	}
-	for l := p.ready.levelCount() - 1; l >= 0; l-- {
-		for seq := range p.ready.inTurn(l) {
-			if len(seqs) == count {
-				return seqs, true
-			}
-			if state, _ := p.StateOf(seq); state == selection.Ready && seq < end {
-				skip--
-				if skip < 0 {
-					seqs = append(seqs, seq)
-				}
+	for seq := range all {
+		if len(seqs) == count {
+			break
+		}
+		if state, _ := p.StateOf(seq); state == selection.Ready && seq < end {
+			skip--
+			if skip < 0 {
+				seqs = append(seqs, seq)
 			}
 		}
 	}
 	return seqs, true
-}
-
-// inTurn yields the positions of level l in the order in which headOf would name them, and changes nothing. It merges
-// the returned messages with the others. It may yield messages that are not ready.
-func (r *ready) inTurn(l int) iter.Seq[uint64] {
-	return func(yield func(uint64) bool) {
-		requeuedInOrder := r.requeuedInOrder(l)
-		// upTo yields the requeued messages that are delivered before the position seq. walk yields the stored messages of a range, with
-		// those requeued messages in between.
-		upTo := func(seq uint64) bool {
-			for ; len(requeuedInOrder) > 0 && requeuedInOrder[0].before <= seq; requeuedInOrder = requeuedInOrder[1:] {
-				if !yield(requeuedInOrder[0].seq) {
-					return false
-				}
-			}
-			return true
-		}
-		walk := func(of backingqueue.Range) bool {
-			for seq, ok := r.b.Next(of.First); ok && seq <= of.Last; seq, ok = r.b.Next(seq + 1) {
-				if !upTo(seq) || !yield(seq) {
-					return false
-				}
-			}
-			return true
-		}
-		// An ordinary queue delivers from its cursor on, and a priority queue by the ranges in the level's line.
-		more := r.levels != nil || walk(backingqueue.Range{First: r.cursor, Last: math.MaxUint64})
-		for i := 0; more && r.levels != nil && i < r.levels[l].line.Len(); i++ {
-			more = walk(*r.levels[l].line.At(i))
-		}
-		if more {
-			upTo(math.MaxUint64)
-		}
-	}
-}
-
-// requeuedInOrder returns the requeued messages of a level in the order of their delivery, each with the position before which it is delivered.
-func (r *ready) requeuedInOrder(l int) (all []requeued) {
-	returned := r.returned
-	if r.levels != nil {
-		returned = r.levels[l].returned
-	}
-	for _, seq := range slices.Compact(slices.Sorted(slices.Values(returned))) {
-		all = append(all, requeued{seq, seq})
-	}
-	for i := range r.behind.Len() {
-		all = append(all, *r.behind.At(i))
-	}
-	return all
 }

@@ -113,13 +113,13 @@ func (p *Process) trim() {
 // takeHead takes the message that a full queue drops: the next ready one, or the retry that is due next if that message
 // is older.
 func (p *Process) takeHead() (backingqueue.Entry, bool) {
-	l, e, ok := p.ready.first()
+	at, e, ok := p.ready.first()
 	if next, waits := p.retries.first(); waits && (!ok || next.seq < e.Seq) {
 		p.cancelRetry(next.seq)
 		return p.read(next.seq)
 	}
 	if ok {
-		p.ready.popHead(l, e.Seq)
+		p.ready.pop(at)
 	}
 	return e, ok
 }

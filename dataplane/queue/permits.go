@@ -44,13 +44,9 @@ func (t *recipient) mayRead(r *ready) bool {
 	if t.waits || r.small {
 		return !t.waits
 	}
-	// Only the next message matters, which is the head of the highest priority level that has one.
-	for l := r.levelCount() - 1; l >= 0; l-- {
-		if seq, _, ok := r.headOf(l); ok {
-			body := r.b.BodySize(seq)
-			t.waits = body > memory.ConsumerAllowance && !permits.HasRoom(t.node.id, body)
-			break
-		}
+	if at, ok := r.order.next(); ok && !r.closed {
+		body := r.b.BodySize(at.seq)
+		t.waits = body > memory.ConsumerAllowance && !permits.HasRoom(t.node.id, body)
 	}
 	return !t.waits
 }

@@ -20,15 +20,15 @@ type plainKind struct {
 	expiring bool      // there may be messages that expire
 }
 
-// load sorts some more messages of a priority queue into their levels. Other queues have nothing to load.
-func (q *plainKind) load() (more bool) { return q.ready.scan() }
+// load lets the order learn what it needs of the stored messages.
+func (q *plainKind) load() (more bool) { return q.order.load() }
 
 // stored makes a new message ready.
-func (q *plainKind) stored(seq uint64, m *message.Message) { q.ready.published(seq, m.Priority) }
+func (q *plainKind) stored(seq uint64, m *message.Message) { q.order.stored(seq, m) }
 
 // regained makes messages ready again that had been lost.
 func (q *plainKind) regained(rs []backingqueue.Range) {
-	q.ready.regain(rs)
+	q.order.regain(rs)
 	q.expiring = true // the messages may have a time to live; expire checks
 }
 
@@ -68,9 +68,9 @@ func (q *plainKind) expire() (next clock.Even) {
 		return 0
 	}
 	var rs []backingqueue.Range
-	for l := range q.ready.levelCount() {
+	for lane := range q.order.lanes() {
 		for q.active() && q.letters.canDiscard() {
-			e, ok := q.ready.peek(l)
+			at, e, ok := q.ready.peek(lane)
 			reason, dies := q.mustDie(&e)
 			if !ok || !dies {
 				if ok && e.Message.Expiry != 0 && (next == 0 || e.Message.Expiry < next) {
@@ -78,7 +78,7 @@ func (q *plainKind) expire() (next clock.Even) {
 				}
 				break
 			}
-			q.ready.popHead(l, e.Seq)
+			q.ready.pop(at)
 			rs = q.discard(rs, &e, reason)
 		}
 	}
@@ -112,13 +112,13 @@ func (q *plainKind) discard(rs []backingqueue.Range, e *backingqueue.Entry, reas
 	return rs
 }
 
-// next takes the ready message with the highest priority and the lowest position, and discards expired messages on the way. The taker, a
+// next takes the message that the order names for delivery, and discards expired messages on the way. The taker, a
 // consumer or a basic.get, may have to wait for memory, or for the queue's next Flush, since each Flush makes only a limited number of dead
 // letters. Then t.waits is set and the message stays ready.
 func (q *plainKind) next(t *recipient) (backingqueue.Entry, bool) {
 	var rs []backingqueue.Range
 	for q.active() && t.mayRead(q.ready) {
-		l, e, ok := q.ready.first()
+		at, e, ok := q.ready.first()
 		if !ok {
 			q.remove(rs, ReasonExpired)
 			q.ready.bias.caughtUp() // the consumers have caught up, so publishes need not be paced any more
@@ -129,14 +129,14 @@ func (q *plainKind) next(t *recipient) (backingqueue.Entry, bool) {
 				t.waits = true // until the next Flush
 				return e, false
 			}
-			q.ready.popHead(l, e.Seq)
+			q.ready.pop(at)
 			rs = q.discard(rs, &e, reason)
 			continue
 		}
 		if !t.take(q.ready, &e) {
 			break
 		}
-		q.ready.popHead(l, e.Seq)
+		q.ready.pop(at)
 		q.remove(rs, ReasonExpired)
 		q.ready.bias.countDelivery(e.Message.Body, &q.opt.Limits) // deliveries earn an allowance for paced publishes
 		return e, true

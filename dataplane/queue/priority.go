@@ -1,19 +1,86 @@
 package queue
 
 import (
+	"iter"
+
+	"warren/dataplane/base/deque"
+	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 )
 
-// A priority queue keeps the positions of its ready messages by level, one for each priority. A level has a line, which holds ranges of
-// positions in the order of arrival, and a heap (returned) of the messages that were requeued. After a promotion, the master sorts all
-// stored messages into the levels again before it delivers anything. The Backing knows their priorities without reading them.
+// priorities is the order of a priority queue. It keeps the positions of the ready messages by level, one for each priority, and each level
+// is a lane. After a promotion, the master sorts all stored messages into the levels again before it delivers anything. The Backing knows
+// their priorities without reading them.
+type priorities struct {
+	*ready
+	levels  []level // the lowest first
+	cursor  uint64  // the messages below this position have been sorted into levels
+	scanned bool    // all ready messages have been sorted into levels
+}
+
+// level holds the ready messages of one priority: line has ranges of their positions in the order of arrival, and returned has those
+// that were given back to their old positions.
+type level struct {
+	line     deque.Deque[backingqueue.Range]
+	returned []uint64 // a heap
+}
+
+func (r *priorities) lanes() int   { return len(r.levels) }
+func (*priorities) reorders() bool { return true }
+func (*priorities) recallBehind()  {}
+
+// next returns the head of the highest level that has one.
+func (r *priorities) next() (pick, bool) {
+	for l := len(r.levels) - 1; l >= 0; l-- {
+		if at, ok := r.head(l); ok {
+			return at, true
+		}
+	}
+	return pick{}, false
+}
+
+// requeueAtTail leaves the message in its old position until the levels are complete. It also does so in a queue with a single active
+// consumer, since recallBehind could not find the message again.
+func (r *priorities) requeueAtTail(seq uint64) {
+	if seq >= r.cursor || !r.scanned || r.opt.SingleActive {
+		r.giveBack(seq)
+	} else if l, ok := r.levelAt(seq); ok {
+		r.redelivered[seq] = struct{}{}
+		r.add(l, seq)
+	}
+}
+
+func (r *priorities) purged(last uint64) {
+	clear(r.levels)
+	r.cursor, r.scanned = max(r.cursor, last+1), true
+}
+
+func (r *priorities) inTurn() iter.Seq[uint64] {
+	if !r.scanned {
+		return nil
+	}
+	return func(yield func(uint64) bool) {
+		for l, more := len(r.levels)-1, true; l >= 0 && more; l-- {
+			more = r.merge(inOldPositions(r.levels[l].returned), r.levels[l].ranges, yield)
+		}
+	}
+}
+
+// ranges yields the ranges of the level's line.
+func (v *level) ranges(yield func(backingqueue.Range) bool) {
+	for i := range v.line.Len() {
+		if !yield(*v.line.At(i)) {
+			return
+		}
+	}
+}
 
 // levelOf returns the level of a priority. Priorities above the queue's maximum count as the maximum.
-func (r *ready) levelOf(priority uint8) int { return min(int(priority), len(r.levels)-1) }
+func (r *priorities) levelOf(priority uint8) int { return min(int(priority), len(r.levels)-1) }
 
 // levelAt returns the level of a stored message. It reads the message only if the Backing does not know the priority. ok is false if
 // the message is gone, or if the read has failed and ended the term.
-func (r *ready) levelAt(seq uint64) (l int, ok bool) {
+func (r *priorities) levelAt(seq uint64) (l int, ok bool) {
 	if priority, known := r.b.Priority(seq); known {
 		return r.levelOf(priority), true
 	}
@@ -21,9 +88,9 @@ func (r *ready) levelAt(seq uint64) (l int, ok bool) {
 	return r.levelOf(e.Message.Priority), ok
 }
 
-// scan sorts some more stored messages into their levels at the beginning of a term, and reports whether any are left.
-func (r *ready) scan() (more bool) {
-	if r.levels == nil || r.scanned {
+// load sorts some more stored messages into their levels at the beginning of a term, and reports whether any are left.
+func (r *priorities) load() (more bool) {
+	if r.scanned {
 		return false
 	}
 	// One call looks at FlushReads messages at most. checkReached returns its condition, and reports that the limit was reached.
@@ -46,17 +113,16 @@ func (r *ready) scan() (more bool) {
 	return true
 }
 
-// published adds a new message to its level. Other queues need no record, and until the scan has ended, the scan finds
-// the message.
-func (r *ready) published(seq uint64, priority uint8) {
-	if r.levels != nil && r.scanned {
-		r.add(r.levelOf(priority), seq)
+// stored adds a new message to its level. Until the scan has ended, the scan finds the message.
+func (r *priorities) stored(seq uint64, m *message.Message) {
+	if r.scanned {
+		r.add(r.levelOf(m.Priority), seq)
 		r.cursor = seq + 1
 	}
 }
 
 // add appends a position to the list of level l, and extends the last range where it can.
-func (r *ready) add(l int, seq uint64) {
+func (r *priorities) add(l int, seq uint64) {
 	line := &r.levels[l].line
 	if k := line.Len(); k > 0 && line.At(k-1).Last+1 == seq {
 		line.At(k - 1).Last = seq
@@ -65,10 +131,9 @@ func (r *ready) add(l int, seq uint64) {
 	line.Push(backingqueue.Range{First: seq, Last: seq})
 }
 
-// requeueInLevel makes a message of a priority queue ready again, in its old position.
-func (r *ready) requeueInLevel(seq uint64) {
+func (r *priorities) giveBack(seq uint64) {
 	if !r.scanned && seq >= r.cursor {
-		r.redelivered[seq] = struct{}{} // scan finds it
+		r.redelivered[seq] = struct{}{} // load finds it
 		return
 	}
 	if l, ok := r.levelAt(seq); ok {
@@ -77,8 +142,8 @@ func (r *ready) requeueInLevel(seq uint64) {
 	}
 }
 
-// regainLevels makes lost messages ready that have come back to a priority queue. It skips those that the scan has yet to reach.
-func (r *ready) regainLevels(rs []backingqueue.Range) {
+// regain skips the messages that the scan has yet to reach.
+func (r *priorities) regain(rs []backingqueue.Range) {
 	for _, g := range rs {
 		for seq := g.First; seq <= g.Last && (r.scanned || seq < r.cursor); seq++ {
 			if l, ok := r.levelAt(seq); ok {
@@ -88,13 +153,13 @@ func (r *ready) regainLevels(rs []backingqueue.Range) {
 	}
 }
 
-// headOfLevel returns the position of the next message to deliver at level l: the lower of the first requeued message and the first message
-// in the level's line. again says that the message was requeued. Positions whose messages are gone or not ready are dropped on the way.
-func (r *ready) headOfLevel(l int) (seq uint64, again, ok bool) {
+// head returns the lower of the first requeued message and the first message in the level's line.
+func (r *priorities) head(l int) (_ pick, ok bool) {
+	var seq uint64
 	v := &r.levels[l]
 	for len(v.returned) > 0 {
 		seq = v.returned[0]
-		if at, held := r.b.Next(seq); held && at == seq && !r.takers.taken(seq) {
+		if r.isReady(seq) {
 			ok = true
 			break
 		}
@@ -117,14 +182,11 @@ func (r *ready) headOfLevel(l int) (seq uint64, again, ok bool) {
 		}
 		break
 	}
-	if ok && len(r.redelivered) > 0 {
-		_, again = r.redelivered[seq]
-	}
-	return seq, again, ok
+	return pick{seq: seq, lane: l, again: ok && r.isRedelivered(seq)}, ok
 }
 
 // dropFirst removes the first position from the line of level l.
-func (r *ready) dropFirst(l int) {
+func (r *priorities) dropFirst(l int) {
 	line := &r.levels[l].line
 	if first := line.At(0); first.First < first.Last {
 		first.First++
@@ -133,9 +195,9 @@ func (r *ready) dropFirst(l int) {
 	}
 }
 
-// popHeadOfLevel removes the position that headOfLevel has just returned. seq may be first among the requeued messages, first in the line,
-// or both.
-func (r *ready) popHeadOfLevel(l int, seq uint64) {
+// take finds the message first among the requeued messages, first in the line, or both.
+func (r *priorities) take(at pick) {
+	l, seq := at.lane, at.seq
 	v := &r.levels[l]
 	for len(v.returned) > 0 && v.returned[0] == seq { // a late message is listed when it arrives, and again when it is requeued
 		bySeq.Pop(&v.returned)
@@ -143,7 +205,5 @@ func (r *ready) popHeadOfLevel(l int, seq uint64) {
 	if v.line.Len() > 0 && v.line.At(0).First == seq {
 		r.dropFirst(l)
 	}
-	if len(r.redelivered) > 0 {
-		delete(r.redelivered, seq)
-	}
+	r.forgetRedelivered(seq)
 }

@@ -93,7 +93,7 @@ type Process struct {
 	// up lists the nodes that the metadata count as up, sorted.
 	up    []protocol.NodeID
 	nodes map[protocol.NodeID]*node
-	order []*node // by name, then incarnation
+	peers []*node // by name, then incarnation
 
 	origins map[backingqueue.OriginID]*originState
 	// missing holds the outcomes that nodes have reported for messages that this master lacks (ack.go).
@@ -171,9 +171,7 @@ func (p *Process) reset() {
 	t.state, t.err, t.lastOp, t.stable, t.outs = idle, nil, 0, 0, nil
 	t.restores.term, t.notes, t.retries = t, notes{}, waitlist{}
 	p.ready = ready{term: t, takers: notReadyCheck{p}, redelivered: map[uint64]struct{}{}}
-	if p.opt.Priorities > 0 {
-		p.ready.levels = make([]level, p.opt.Priorities)
-	}
+	p.ready.chooseOrder()
 	p.attempts = attempts{term: t}
 	p.letters = letters{term: t, stats: &p.stats, pending: map[uint64]*pendingLetter{}}
 	p.plain = plainKind{term: t, ready: &p.ready, letters: &p.letters, attempts: &p.attempts}
@@ -181,10 +179,10 @@ func (p *Process) reset() {
 	p.consumers, p.turns = consumers{}, turns{term: t, logicalTimes: p.turns.logicalTimes}
 	p.lifetime, p.progress = lifetime{hadConsumer: p.lifetime.hadConsumer}, progress{}
 
-	for _, n := range p.order {
+	for _, n := range p.peers {
 		n.gone = true
 	}
-	p.nodes, p.order = map[protocol.NodeID]*node{}, nil
+	p.nodes, p.peers = map[protocol.NodeID]*node{}, nil
 	p.origins = map[backingqueue.OriginID]*originState{}
 	p.missing = map[missingKey]*missing{}
 	p.pins, p.unpinned = map[backingqueue.OriginID]int{}, nil
@@ -206,7 +204,7 @@ func (p *Process) SetNodes(up []protocol.NodeID) error {
 	if !p.active() {
 		return p.err
 	}
-	for _, n := range append([]*node(nil), p.order...) {
+	for _, n := range append([]*node(nil), p.peers...) {
 		if !p.isUp(n.id) {
 			p.nodeDown(n)
 		}
@@ -257,7 +255,7 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 func (p *Process) restartTerm() error {
 	last, stable, due := p.lastOp, p.stable, p.stableWithheld
 	allMarksInDoubt, repeats := p.attempts.allMarksInDoubt, p.attempts.repeatsInDoubt
-	before := p.order
+	before := p.peers
 	err := p.Promote(p.b, p.epoch, false)
 	for _, n := range before {
 		p.node(n.id).sent = n.sent
@@ -473,7 +471,7 @@ func (p *Process) deliverAndTrim() (more bool) {
 
 // heldCount is the number of publishes and incoming dead letters that have arrived and wait to be stored.
 func (p *Process) heldCount() (held int) {
-	for _, n := range p.order {
+	for _, n := range p.peers {
 		held += n.held.Len() + n.heldLetters.Len()
 	}
 	return held
@@ -494,8 +492,8 @@ func (p *Process) node(id protocol.NodeID) *node {
 	if n == nil {
 		n = &node{term: &p.term, id: id, room: math.MaxInt64, consumers: map[uint64]*consumer{}}
 		p.nodes[id] = n
-		p.order = append(p.order, n)
-		slices.SortFunc(p.order, func(a, b *node) int { return compareNodes(a.id, b.id) })
+		p.peers = append(p.peers, n)
+		slices.SortFunc(p.peers, func(a, b *node) int { return compareNodes(a.id, b.id) })
 	}
 	return n
 }
@@ -517,7 +515,7 @@ func (p *Process) isUp(id protocol.NodeID) bool { return slices.Contains(p.up, i
 // closeBatches ends the Confirm and Deliver of each node that could still grow, because the outputs have left or were
 // dropped.
 func (p *Process) closeBatches() {
-	for _, n := range p.order {
+	for _, n := range p.peers {
 		n.confirm, n.deliver = nil, nil
 	}
 }

@@ -235,7 +235,7 @@ func (p *Process) ConsumerProgress() *info.ConsumerProgress {
 		w.Poison, w.PoisonEpoch, w.PoisonSeq = g.poison, p.b.EpochOf(g.poisonSeq), g.poisonSeq
 	}
 	var holders []*consumer
-	for _, n := range p.order {
+	for _, n := range p.peers {
 		for _, c := range n.consumers {
 			if c.unacked > 0 && !isCarrier(&c.args) { // shovels and federation links report their own reasons for waiting
 				holders = append(holders, c)
@@ -267,7 +267,7 @@ func (c *consumer) asUnackedConsumer() info.UnackedConsumer {
 // UnackedStats returns how many messages each consumer holds, and for how long. It visits every unacknowledged message.
 func (p *Process) UnackedStats() (all []info.UnackedStats) {
 	at := make(map[*consumer]int, p.consumers.count)
-	for _, n := range p.order {
+	for _, n := range p.peers {
 		for _, c := range sortedConsumers(n) {
 			at[c] = len(all)
 			all = append(all, info.UnackedStats{

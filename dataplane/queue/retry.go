@@ -98,7 +98,7 @@ func (p *Process) releaseRetries() (more bool) {
 			return false
 		}
 		p.retries.drop(next.seq)
-		p.ready.giveBack(next.seq)
+		p.order.giveBack(next.seq)
 	}
 	return true
 }

@@ -266,7 +266,7 @@ func TestWhenAcknowledgementsAreWithheld(t *testing.T) {
 		{Settings{Majority: true}, true, true},
 	} {
 		p := servingProcess(Options{})
-		p.set, p.tooFewInSync, p.order = c.set, true, []*node{{throttled: c.throttled}}
+		p.set, p.tooFewInSync, p.peers = c.set, true, []*node{{throttled: c.throttled}}
 		if got := p.withholdsAckRelease(); got != c.want {
 			t.Errorf("with Reserve %v, Majority %v and throttled %v, they are withheld: %v", c.set.Reserve, c.set.Majority, c.throttled, got)
 		}
@@ -298,7 +298,7 @@ func TestPausedNodeIsAwaitedUntilItsLastReceipt(t *testing.T) {
 	p := servingProcess(Options{})
 	for _, paused := range []bool{true, false} {
 		n := &node{paused: paused, receiptsOwed: 2}
-		n.sent.messages, p.order = true, []*node{n}
+		n.sent.messages, p.peers = true, []*node{n}
 		n.takeReceipt()
 		if p.AwaitsPausedNode() != paused || !n.sent.messages {
 			t.Errorf("with paused %v and one receipt owed: awaited %v, deliveries at risk %v", paused, p.AwaitsPausedNode(), n.sent.messages)
@@ -360,7 +360,7 @@ func TestRemovalDropsExactlyTheNotesOfItsRange(t *testing.T) {
 
 func TestConsecutivePositionsShareARange(t *testing.T) {
 	var rs []backingqueue.Range
-	r := ready{levels: make([]level, 1)}
+	r := priorities{levels: make([]level, 1)}
 	for _, seq := range []uint64{3, 4, 5, 4, 7} {
 		rs = addRange(rs, seq)
 		r.add(0, seq)

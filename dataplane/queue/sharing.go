@@ -79,17 +79,17 @@ func (h *heldRestore) takeNext(p *Process) (int64, storeResult) {
 	return protocol.Size(&next[0].Message), publishHandled
 }
 
-// senders returns how many senders take turns: the dead letters and the publishes of each node in p.order, and one restore. p.turn counts
+// senders returns how many senders take turns: the dead letters and the publishes of each node in p.peers, and one restore. p.turn counts
 // through them in that order.
-func (p *Process) senders() int { return 2*len(p.order) + 1 }
+func (p *Process) senders() int { return 2*len(p.peers) + 1 }
 
 // senderInTurn returns the sender whose turn it is, and its balance.
 func (p *Process) senderInTurn() (sender, *int64) {
 	p.turn %= p.senders()
-	if p.turn == 2*len(p.order) {
+	if p.turn == 2*len(p.peers) {
 		return &p.heldRestore, &p.heldRestore.balance
 	}
-	n := p.order[p.turn/2]
+	n := p.peers[p.turn/2]
 	if p.turn%2 == 0 {
 		return (*lettersOf)(n), &n.heldLetters.balance
 	}

@@ -71,7 +71,7 @@ func (p *Process) Counters() Counters {
 	if s := p.turns.activeConsumer; s != nil {
 		c.SingleActive = &Consumer{s.args, s.node.id}
 	}
-	for _, n := range p.order {
+	for _, n := range p.peers {
 		if n.awaited {
 			c.Waiting++
 		}

@@ -41,6 +41,7 @@ type term struct {
 	discarded      int      // dead letters made in this Flush; see Limits.FlushDiscards
 	notes          notes    // headers that consumers have added to requeued messages
 	retries        waitlist // messages that wait for a delayed retry
+	order          order    // of the ready messages
 	outs           []Output
 }
 

@@ -139,6 +139,9 @@ func (s *State) giveBack(c *GiveBack) Result {
 				Detail: "node " + other.Node + " is giving messages back"}}
 		}
 	}
+	if len(c.Spans) > 0 && q.GiveBackNode == nil && s.FeatureEnabled(FeatureRelease9) {
+		return staleForQueue(q, "it has continued with a loss since %s began to give messages back", c.GiveBackNode.Node)
+	}
 	spans := JoinSpans(slices.Clone(q.GivenBack), c.Spans...)
 	q.GivenBack, q.GiveBackNode = spans[max(0, len(spans)-MaxSpans):], &c.GiveBackNode
 	if c.Done {

@@ -77,6 +77,7 @@ func TestLateCopyIsForgottenBeforeItLosesItsPlace(t *testing.T) {
 func TestOneNodeGivesBackAtATime(t *testing.T) {
 	m, id := afterLoss(t)
 	b, c := NodeIncarnation{"b", 1}, NodeIncarnation{"c", 1}
+	m.ok(&GiveBack{Queue: id, GiveBackNode: c})
 	m.ok(&GiveBack{Queue: id, GiveBackNode: c, Spans: []Span{{1, 3, 4}}})
 	m.refused(&GiveBack{Queue: id, GiveBackNode: b}, ErrInUse)
 	m.ok(&GiveBack{Queue: id, GiveBackNode: c, Spans: []Span{{1, 5, 6}}, Done: true})
@@ -96,6 +97,7 @@ func TestGivenBackSpansAreLimitedAndEndWithALoss(t *testing.T) {
 	for i := range uint64(MaxSpans + 1) {
 		spans = append(spans, Span{1, 2*i + 1, 2*i + 1})
 	}
+	m.ok(&GiveBack{Queue: id, GiveBackNode: NodeIncarnation{"c", 1}})
 	m.ok(&GiveBack{Queue: id, GiveBackNode: NodeIncarnation{"c", 1}, Spans: spans})
 	if q := m.queue(id); q.IsReturnedOrPurged(1, 1) || !q.IsReturnedOrPurged(1, 3) {
 		t.Errorf("%d spans are kept, from %v on", len(q.GivenBack), q.GivenBack[0])
@@ -110,6 +112,7 @@ func TestGivenBackSpansEndWhenTheQueueContinuesFromDisk(t *testing.T) {
 	m := newMachine8(t, "a", "b")
 	m.policy("ha", "^", haTwo)
 	id := m.declare("q", "a").ID
+	m.ok(&GiveBack{Queue: id, GiveBackNode: NodeIncarnation{"b", 1}})
 	m.ok(&GiveBack{Queue: id, GiveBackNode: NodeIncarnation{"b", 1}, Spans: []Span{{1, 3, 6}}, Done: true})
 	m.down(ReasonFailure, "a", "b")
 	m.up8("a", 2)

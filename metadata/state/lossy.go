@@ -30,6 +30,7 @@ type PromotionUndo struct {
 	LateCopies []LateCopy        `msgpack:"c,omitempty"`
 	Earlier    *LossyPromotion   `msgpack:"e,omitempty"`
 	Members    []Member          `msgpack:"m"`
+	GivenBack  []Span            `msgpack:"g,omitempty"`
 }
 
 // ReportFollowing (FeatureRelease9) is an unsynchronised mirror's answer to being chosen as master in Epoch.
@@ -75,6 +76,7 @@ func (q *Queue) MayWithdrawPromotion() bool {
 func (s *State) promoteWithLoss(q *Queue, node string) {
 	if s.FeatureEnabled(FeatureRelease9) {
 		q.LossyPromotion = &LossyPromotion{Predecessor: q.Master, EarlierLossEpoch: q.LastLossEpoch, EarlierGapEpoch: q.LastGapEpoch()}
+		q.GiveBackNode = nil // so that giveBack refuses a note about messages that the old master has confirmed
 	}
 	q.promote(node, true)
 	s.noteHolders(q)
@@ -87,6 +89,7 @@ func (q *Queue) allowWithdrawal(was *Queue) {
 		return
 	}
 	undo := &PromotionUndo{Vouchers: slices.Clone(was.vouching()), LateCopies: was.LateCopies, Earlier: was.LossyPromotion, Members: was.Members}
+	undo.GivenBack = was.GivenBack
 	for _, p := range was.Reserve {
 		if !hasPlace(undo.Vouchers, p.Node) {
 			undo.Vouchers = append(undo.Vouchers, p)
@@ -129,7 +132,7 @@ func (s *State) withdrawPromotion(q *Queue, m *Member) {
 		m.Temporary, m.Leaving = undo.Members[i].Temporary, undo.Members[i].Leaving
 	}
 	q.Master, q.LastLossEpoch, q.LossyPromotion = promotion.Predecessor, promotion.EarlierLossEpoch, undo.Earlier
-	q.LateCopies = slices.Clone(undo.LateCopies)
+	q.LateCopies, q.GivenBack = slices.Clone(undo.LateCopies), undo.GivenBack
 	s.promoteSuccessor(q, true, func() []NodeIncarnation { return undo.Vouchers })
 	if q.AwaitsFollowingReport() {
 		q.PromotionUndo = undo

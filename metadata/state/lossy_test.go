@@ -157,3 +157,20 @@ func TestStandInThatWithdrawsIsAStandInAgain(t *testing.T) {
 		t.Errorf("the stand-in has become %+v", c)
 	}
 }
+
+func TestNoteOfReturnedMessagesDoesNotOutliveALoss(t *testing.T) {
+	m := newMachine8(t, "a", "b", "c")
+	id := unsynchronisedMirror(m, haTwo)
+	giver, first := NodeIncarnation{"c", 1}, []Span{{Epoch: 1, First: 1, Last: 5}}
+	m.ok(&GiveBack{Queue: id, GiveBackNode: giver})
+	m.ok(&GiveBack{Queue: id, GiveBackNode: giver, Spans: first})
+	m.down(ReasonFailure, "a")
+	m.refused(&GiveBack{Queue: id, GiveBackNode: giver, Spans: []Span{{Epoch: 1, First: 6, Last: 9}}}, ErrStale)
+	if got := m.queue(id).GivenBack; got != nil {
+		t.Errorf("after a loss, %v count as returned", got)
+	}
+	m.ok(&ReportFollowing{Queue: id, Epoch: 2, Node: "b", Incarnation: 1})
+	if got := m.queue(id).GivenBack; !reflect.DeepEqual(got, first) {
+		t.Errorf("after the promotion was taken back, %v count as returned", got)
+	}
+}

@@ -98,6 +98,8 @@ type Assignment struct {
 	// ReportsFollowing says that the metadata await a state.ReportFollowing for the present promotion. With MayWithdraw, they take the
 	// promotion back if the copy was not following. With Provisional, the copy may act only once that report or MasterActing is committed.
 	ReportsFollowing, MayWithdraw, Provisional bool
+	// OrdersGroups says that the queue has ordered groups.
+	OrdersGroups bool
 	// Holders are the nodes of the holders. ReleasesHolders says that the metadata accept state.ReleaseHolder.
 	Holders         []string
 	ReleasesHolders bool

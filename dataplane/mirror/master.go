@@ -496,7 +496,7 @@ func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason, cause back
 // removed broadcasts that n messages were removed in the ranges, and notes when op will be stable. need says that the removal must
 // be durable. If n is 0, the messages had been removed before, so op only waits for all earlier broadcasts.
 func (r *Replica) removed(op queue.Op, rs []backingqueue.Range, reason queue.Reason, k kept, n int, need bool) error {
-	urgency := removalNeed(reason)
+	urgency := r.assignment.removalNeed(reason)
 	if n == 0 {
 		need = r.cfg.Durable
 	} else if r.ring != nil {

@@ -163,7 +163,8 @@ func TestWhichOpenedOriginsMustBeDurable(t *testing.T) {
 		wantEqual(t, "need", openedNeed(c.id, c.number), c.want)
 	}
 	for reason, want := range map[queue.Reason]durabilityNeed{queue.ReasonAcked: needSoon, queue.ReasonPurged: needNow, queue.ReasonTaken: needNow} {
-		wantEqual(t, "need of a removal", removalNeed(reason), want)
+		wantEqual(t, "need of a removal", new(Assignment).removalNeed(reason), want)
+		wantEqual(t, "need of a removal with ordered groups", (&Assignment{OrdersGroups: true}).removalNeed(reason), needNow)
 	}
 }
 

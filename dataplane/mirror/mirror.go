@@ -189,7 +189,7 @@ func (r *Replica) applyRemove(p *op) (durabilityNeed, error) {
 	if len(r.lacking.positions) > 0 {
 		r.lacking.remove(p.ranges...)
 	}
-	return needFor(persistent > 0 || unwanted, removalNeed(queue.Reason(p.reason))), nil
+	return needFor(persistent > 0 || unwanted, r.assignment.removalNeed(queue.Reason(p.reason))), nil
 }
 
 // drop removes the ranges from the store. It returns how many messages it has removed, and how many of them were persistent.

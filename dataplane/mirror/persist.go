@@ -33,9 +33,10 @@ func needFor(some bool, n durabilityNeed) durabilityNeed {
 	return needNothing
 }
 
-// removalNeed returns how urgently a removal of persistent messages must be durable. A client waits for the removal of a purge or a move.
-func removalNeed(reason queue.Reason) durabilityNeed {
-	if reason == queue.ReasonPurged || reason == queue.ReasonTaken {
+// removalNeed returns how urgently a removal of persistent messages must be durable. A client waits for the removal of a purge or a move,
+// and in a queue with ordered groups, a key's next message waits for any removal.
+func (a *Assignment) removalNeed(reason queue.Reason) durabilityNeed {
+	if a.OrdersGroups || reason == queue.ReasonPurged || reason == queue.ReasonTaken {
 		return needNow
 	}
 	return needSoon

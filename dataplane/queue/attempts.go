@@ -154,7 +154,7 @@ func (a *attempts) raiseDoubtLine(end uint64) {
 			return
 		}
 		marked := a.b.IsMarkedDelivered(seq)
-		if !marked && a.opt.Priorities == 0 { // without priorities, messages are delivered in order, so no later one has a mark
+		if !marked && a.opt.Priorities == 0 && a.set.Groups.Key == nil { // messages are delivered in order, so no later one has a mark
 			return
 		}
 		if marked && a.b.Returns(seq) == 0 {

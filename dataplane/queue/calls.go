@@ -169,6 +169,8 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 	if ok {
 		e, ok = p.plain.next(&t)
 	}
+	// A key's next message may be about to become deliverable. A consumer with room would get that message first.
+	t.waits = t.waits || (!ok && !p.set.Paused && p.active() && p.order.undecided() && p.consumers.busyNow() == 1)
 	if p.err != nil || t.waits {
 		return !t.waits
 	}

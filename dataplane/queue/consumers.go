@@ -292,7 +292,9 @@ func (p *Process) dispatch() (more bool) {
 			continue
 		}
 		if !ok {
-			p.progress.lastEmptyAt = p.now
+			if p.set.Groups.Key == nil || p.readyCount() == 0 { // messages behind a blocked key are still a backlog
+				p.progress.lastEmptyAt = p.now
+			}
 			c.returnToFront()
 			break
 		}

@@ -15,12 +15,18 @@ func (p *Process) Demand() Demand {
 	if p.set.Paused {
 		return d
 	}
+	// Messages behind a blocked key are no work for the consumers. Those then have room whatever the link brings, so the link must stop by
+	// the length of the backlog.
+	satisfied := false
+	if groups := p.GroupFigures(); groups != nil && groups.Ordered {
+		satisfied, d.Ready = d.Ready >= p.opt.PublishCount, max(0, d.Ready-groups.Waiting())
+	}
 	for _, g := range p.consumers.groups {
 		if g.priority < 0 {
 			break
 		}
 		d.Consumers = true
-		for i := 0; i < g.line.Len() && !d.Waiting; i++ {
+		for i := 0; i < g.line.Len() && !d.Waiting && !satisfied; i++ {
 			d.Waiting = (*g.line.At(i)).hasRoom()
 		}
 	}

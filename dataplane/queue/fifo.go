@@ -6,14 +6,13 @@ import (
 	"slices"
 
 	"warren/dataplane/base/deque"
-	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 )
 
 // fifo is the order of the positions. The ready messages are those that were given back, and all that the Backing holds from cursor on,
 // except those that are taken. So a backlog that was never delivered costs no memory here.
 type fifo struct {
-	*ready
+	defaultOrder
 	cursor   uint64
 	returned []uint64              // a heap of requeued positions below cursor
 	behind   deque.Deque[requeued] // the messages below cursor that were given back to the tail, in that order
@@ -22,11 +21,9 @@ type fifo struct {
 // requeued is a message that was given back. It is delivered after all positions below before.
 type requeued struct{ seq, before uint64 }
 
-func (*fifo) load() bool                      { return false }
-func (*fifo) stored(uint64, *message.Message) {}
-func (*fifo) lanes() int                      { return 1 }
-func (f *fifo) head(int) (pick, bool)         { return f.next() }
-func (f *fifo) reorders() bool                { return f.behind.Len() > 0 }
+func (f *fifo) victim() (pick, bool)  { return f.next() }
+func (f *fifo) head(int) (pick, bool) { return f.next() }
+func (f *fifo) reorders() bool        { return f.behind.Len() > 0 }
 
 func (f *fifo) giveBack(seq uint64) {
 	if seq < f.cursor {
@@ -101,7 +98,7 @@ func (f *fifo) next() (pick, bool) {
 	}
 }
 
-func (f *fifo) take(at pick) {
+func (f *fifo) take(at pick, _ bool) {
 	switch {
 	case len(f.returned) > 0 && f.returned[0] == at.seq:
 		bySeq.Pop(&f.returned)

@@ -53,6 +53,7 @@ func (p *Process) MissingChanged() {
 	if !p.active() {
 		return
 	}
+	p.order.missingChanged()
 	if _, any := p.b.NextMissing(0); !any {
 		return
 	}

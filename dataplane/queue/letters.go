@@ -238,9 +238,7 @@ func (l *letters) send() {
 
 // due reports whether a letter may be sent now: its barrier is stored, and the window has room.
 func (l *letters) due() bool {
-	// Unless the queue needs a majority, it is enough that the present copies have the barrier on disk.
-	stored := l.barrier <= l.stable || (!l.set.Majority && l.barrier <= l.stableWithheld)
-	return l.behindBarrier > 0 && stored &&
+	return l.behindBarrier > 0 && l.isStored(l.barrier) &&
 		!l.opt.checkReached("Letters", l.out >= l.opt.Letters) && !l.opt.checkReached("LetterBytes", l.outBytes >= int64(l.opt.LetterBytes))
 }
 

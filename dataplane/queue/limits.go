@@ -110,16 +110,16 @@ func (p *Process) trim() {
 	p.remove(rs, ReasonDropped)
 }
 
-// takeHead takes the message that a full queue drops: the next ready one, or the retry that is due next if that message
-// is older.
+// takeHead takes the message that a full queue drops: the order's victim, or the retry that is due next if the victim was chosen for its
+// age and is younger.
 func (p *Process) takeHead() (backingqueue.Entry, bool) {
-	at, e, ok := p.ready.first()
-	if next, waits := p.retries.first(); waits && (!ok || next.seq < e.Seq) {
+	at, e, ok := p.ready.victim()
+	if next, waits := p.retries.first(); waits && (!ok || (next.seq < e.Seq && !at.flood)) {
 		p.cancelRetry(next.seq)
 		return p.read(next.seq)
 	}
 	if ok {
-		p.ready.pop(at)
+		p.ready.pop(at, false)
 	}
 	return e, ok
 }
@@ -187,7 +187,7 @@ func (p *Process) decideAdmission(o *originState, item *protocol.PublishItem) ve
 	case !p.lacksRoom(1, int64(len(item.Message.Body))):
 		return accept
 	// A newly promoted master is gathering while the nodes report their consumers.
-	case p.state == gathering, p.hasWillingTaker() && p.readyCount() > 0:
+	case p.state == gathering, p.hasWillingTaker() && p.hasDeliverable():
 		return wait // consumers may be about to make room
 	case !p.mayDiscardNow():
 		return wait // the next Flush may find more messages that have expired

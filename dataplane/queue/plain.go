@@ -78,7 +78,7 @@ func (q *plainKind) expire() (next clock.Even) {
 				}
 				break
 			}
-			q.ready.pop(at)
+			q.ready.pop(at, false)
 			rs = q.discard(rs, &e, reason)
 		}
 	}
@@ -129,14 +129,14 @@ func (q *plainKind) next(t *recipient) (backingqueue.Entry, bool) {
 				t.waits = true // until the next Flush
 				return e, false
 			}
-			q.ready.pop(at)
+			q.ready.pop(at, false)
 			rs = q.discard(rs, &e, reason)
 			continue
 		}
 		if !t.take(q.ready, &e) {
 			break
 		}
-		q.ready.pop(at)
+		q.ready.pop(at, true)
 		q.remove(rs, ReasonExpired)
 		q.ready.bias.countDelivery(e.Message.Body, &q.opt.Limits) // deliveries earn an allowance for paced publishes
 		return e, true

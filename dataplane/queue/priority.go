@@ -12,7 +12,7 @@ import (
 // is a lane. After a promotion, the master sorts all stored messages into the levels again before it delivers anything. The Backing knows
 // their priorities without reading them.
 type priorities struct {
-	*ready
+	defaultOrder
 	levels  []level // the lowest first
 	cursor  uint64  // the messages below this position have been sorted into levels
 	scanned bool    // all ready messages have been sorted into levels
@@ -25,9 +25,9 @@ type level struct {
 	returned []uint64 // a heap
 }
 
-func (r *priorities) lanes() int   { return len(r.levels) }
-func (*priorities) reorders() bool { return true }
-func (*priorities) recallBehind()  {}
+func (r *priorities) lanes() int           { return len(r.levels) }
+func (*priorities) reorders() bool         { return true }
+func (r *priorities) victim() (pick, bool) { return r.next() }
 
 // next returns the head of the highest level that has one.
 func (r *priorities) next() (pick, bool) {
@@ -196,7 +196,7 @@ func (r *priorities) dropFirst(l int) {
 }
 
 // take finds the message first among the requeued messages, first in the line, or both.
-func (r *priorities) take(at pick) {
+func (r *priorities) take(at pick, _ bool) {
 	l, seq := at.lane, at.seq
 	v := &r.levels[l]
 	for len(v.returned) > 0 && v.returned[0] == seq { // a late message is listed when it arrives, and again when it is requeued

@@ -32,6 +32,8 @@ type Options struct {
 	Copies  Copies
 	Purges  PurgeRecorder
 	Permits Permits
+	// KeyMemory bounds the keys of a queue with groups. It may be nil.
+	KeyMemory KeyMemory
 	// Log is not nil if the queue is a stream (stream.go). Its Backing is a LogBacking then.
 	Log Log
 	// Attempts is not nil if the queue counts how often a message was given back (attempts.go).
@@ -227,6 +229,9 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.plain.tried, p.plain.expiring = b.Stats().NextSeq, !fresh
 	p.sources = !fresh
 	p.chooseKind()
+	if p.set.Groups.Key != nil {
+		p.ready.chooseOrder()
+	}
 	p.restores.load()
 	p.loadAdoptedExemption()
 	p.letters.loadMarked()
@@ -400,6 +405,8 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 		p.keepConsumerStats()
 		p.remove(p.drops.ranges, ReasonAcked)
 		p.drops = drops{}
+		p.order.advance()
+		more = more || (p.active() && p.order.due())
 	} else if p.lifetime.ending && p.now >= p.lifetime.deleteRequestedAt+deleteRetryMillis {
 		p.requestAutoDelete()
 	}
@@ -416,7 +423,7 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 
 // NeedsFlush reports whether an event of the Backing has created work since the last Flush. If so, Flush must be called again.
 func (p *Process) NeedsFlush() bool {
-	return p.err == nil && (len(p.outs) > 0 || (p.mayDeliver() && p.letters.due()))
+	return p.err == nil && (len(p.outs) > 0 || (p.mayDeliver() && (p.letters.due() || p.order.due())))
 }
 
 // work does the work of one Flush: it releases retries, delivers, serves calls, delivers again if the calls have made that possible, and
@@ -459,7 +466,7 @@ func (p *Process) deliverAndTrim() (more bool) {
 			more = p.heldCount() < before
 		}
 		if !more {
-			p.plain.tried = p.b.Stats().NextSeq
+			p.plain.tried = max(p.plain.tried, p.order.offered())
 			p.nextExpiry = p.kind.expire()
 			p.reviewShelter()
 			p.reviewSurplus()

@@ -121,9 +121,9 @@ func (p *Process) purgeReady(spared []uint64) int {
 	if first <= last {
 		rs = append(rs, backingqueue.Range{First: first, Last: last})
 	}
+	p.ready.purged(stats.LastSeq)
 	p.remove(rs, ReasonPurged)
 	p.countPurged(count)
-	p.ready.purged(stats.LastSeq)
 	p.kind.purged()
 	return count
 }

@@ -53,12 +53,12 @@ func (r *ready) forgetRedelivered(seq uint64) {
 	}
 }
 
-// pop removes the message that peek or first has just returned from the ready messages.
-func (r *ready) pop(at pick) {
+// pop removes the message that was just read from the ready messages, for a delivery or because the message is discarded.
+func (r *ready) pop(at pick, delivered bool) {
 	if len(r.unseen) > 0 {
 		delete(r.unseen, at.seq)
 	}
-	r.order.take(at)
+	r.order.take(at, delivered)
 }
 
 // readPick reads the message that an order has picked into e, or forgets the message if it is gone. A message that was given back is marked
@@ -66,7 +66,7 @@ func (r *ready) pop(at pick) {
 func (r *ready) readPick(at pick, e *backingqueue.Entry) (ok bool) {
 	*e, ok = r.read(at.seq)
 	if !ok && r.active() {
-		r.pop(at)
+		r.pop(at, false)
 	} else if ok && at.again && !e.Delivered {
 		_, unseen := r.unseen[at.seq]
 		e.Delivered = !unseen
@@ -74,10 +74,10 @@ func (r *ready) readPick(at pick, e *backingqueue.Entry) (ok bool) {
 	return ok
 }
 
-// peek reads the first message of a lane without taking it.
-func (r *ready) peek(lane int) (at pick, e backingqueue.Entry, ok bool) {
+// readChosen reads the message that choose picks, without taking it.
+func (r *ready) readChosen(choose func() (pick, bool)) (at pick, e backingqueue.Entry, ok bool) {
 	for r.active() && !r.closed {
-		at, ok = r.order.head(lane)
+		at, ok = choose()
 		if !ok || r.readPick(at, &e) {
 			return at, e, ok
 		}
@@ -85,16 +85,12 @@ func (r *ready) peek(lane int) (at pick, e backingqueue.Entry, ok bool) {
 	return at, e, false
 }
 
-// first reads the message that is to be delivered next, without taking it.
-func (r *ready) first() (at pick, e backingqueue.Entry, ok bool) {
-	for r.active() && !r.closed {
-		at, ok = r.order.next()
-		if !ok || r.readPick(at, &e) {
-			return at, e, ok
-		}
-	}
-	return at, e, false
+// peek reads the first message of a lane, first the message to deliver, and victim the message that a full queue drops.
+func (r *ready) peek(lane int) (pick, backingqueue.Entry, bool) {
+	return r.readChosen(func() (pick, bool) { return r.order.head(lane) })
 }
+func (r *ready) first() (pick, backingqueue.Entry, bool)  { return r.readChosen(r.order.next) }
+func (r *ready) victim() (pick, backingqueue.Entry, bool) { return r.readChosen(r.order.victim) }
 
 // lowestHead returns the lowest position among the first messages of all lanes, or the highest possible one if no message is ready.
 func (r *ready) lowestHead() uint64 {
@@ -107,7 +103,16 @@ func (r *ready) lowestHead() uint64 {
 	return lowest
 }
 
-// readyCount is the number of ready messages.
+// hasDeliverable reports whether a consumer with room would get a message, now or without any client's action.
+func (p *Process) hasDeliverable() bool {
+	if p.set.Groups.Key == nil || p.readyCount() == 0 {
+		return p.readyCount() > 0
+	}
+	_, ok := p.order.next()
+	return ok || p.order.undecided()
+}
+
+// readyCount is the number of ready messages. In a queue with ordered groups, that includes those behind a blocked key.
 func (p *Process) readyCount() int { return max(0, p.length()-p.retries.count) }
 
 // length counts the messages that are ready, or wait for a retry. It leaves out the stored messages that are unacknowledged, dead letters,

@@ -265,6 +265,9 @@ func (re Restore) Rewind(hold bool) error {
 			}
 		}
 	}
+	if re.p.set.Groups.Key != nil { // the present order would read each message to find its group
+		re.p.ready.chooseOrder()
+	}
 	re.p.removeAs(ready, ReasonPurged, 0) // the restore brings the messages again
 	re.p.kind.purged()
 	if err := re.End(); err != nil {

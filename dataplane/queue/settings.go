@@ -65,6 +65,8 @@ type Settings struct {
 	Overflow            Overflow
 	// DeliveryLimit is how often a message may be given back; it needs Options.Attempts or Retry.Attempts.
 	DeliveryLimit Limit
+	// Groups divides the messages by a key.
+	Groups Groups
 	// Retry configures delayed retries. It needs CountDeliveries.
 	Retry Retry
 	// CountDeliveries counts a delivery attempt when it begins, and not when the message comes back (attempts.go). The broker sets it for
@@ -105,7 +107,11 @@ func (p *Process) Configure(s Settings) {
 	// counter is nil unless the queue counts delivery attempts. A queue that begins to count must not take its older "delivered" marks for
 	// attempts.
 	counted := p.counter() != nil
+	regroups := s.Groups != p.set.Groups && p.opt.Priorities == 0 && p.state != idle
 	p.set = s
+	if regroups {
+		p.ready.chooseOrder()
+	}
 	if !counted {
 		p.beginCounting()
 	}

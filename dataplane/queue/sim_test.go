@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"testing"
 
+	"warren/dataplane/base/memory"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
@@ -82,6 +83,11 @@ type sim struct {
 	trace   func(string, ...any)
 }
 
+// byPublisher takes the routing key, which names the publishing channel, for the key.
+type byPublisher struct{}
+
+func (byPublisher) Of(m *message.Message) string { return m.RoutingKey }
+
 func newSim(t testing.TB, seed uint64) *sim {
 	s := &sim{t: t, seed: seed, r: rand.New(rand.NewPCG(seed, 1)), codec: seed%8 == 0, storm: seed%3 == 0, check: newChecker()}
 	opt := queue.Options{
@@ -96,11 +102,14 @@ func newSim(t testing.TB, seed uint64) *sim {
 	if seed%6 == 4 {
 		s.crowd = rand.New(rand.NewPCG(seed, 2))
 	}
-	s.proc = queue.New(opt)
 	s.dead = seed%4 == 2
-	if s.dead {
-		s.proc.Configure(queue.Settings{DeadLetter: true})
+	settings := queue.Settings{DeadLetter: s.dead}
+	if seed%11 < 3 && opt.Priorities == 0 {
+		settings.Groups = queue.Groups{Key: byPublisher{}, Ordered: seed%11 > 0}
+		opt.KeyMemory, opt.FlushReads = memory.NewPool(400), 2
 	}
+	s.proc = queue.New(opt)
+	s.proc.Configure(settings)
 	for i := range simNodes {
 		n := &simNode{id: protocol.NodeID{Name: fmt.Sprintf("rabbit@%c", 'a'+i)}}
 		s.nodes = append(s.nodes, n)

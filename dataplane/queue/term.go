@@ -85,6 +85,10 @@ func (t *term) removeAs(rs []backingqueue.Range, reason Reason, cause backingque
 	t.restores.countRemovals(rs, reason)
 	t.notes.removed(rs)
 	t.retries.remove(rs)
+	t.order.removing(rs)
+	if !t.active() { // the order has failed to read a message
+		return
+	}
 	op, err := t.b.Remove(rs, reason, cause)
 	if err != nil {
 		t.fail("remove messages", err)
@@ -116,6 +120,12 @@ type Barrier struct {
 func (t *term) Barrier() Barrier {
 	t.remove(barrierRanges(), ReasonDropped)
 	return Barrier{t.epoch, t.lastOp}
+}
+
+// isStored reports whether the changes up to op are on enough disks for the next step. Unless the queue needs a majority, those of the
+// present copies suffice.
+func (t *term) isStored(op Op) bool {
+	return op <= t.stable || (!t.set.Majority && op <= t.stableWithheld)
 }
 
 // Passed reports whether all copies have on disk all changes before b. It fails with ErrIdle if the term has ended.

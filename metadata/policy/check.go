@@ -112,7 +112,7 @@ func validate(ms []decodedEntry, operator bool) error {
 	if len(unknown) > 0 {
 		return validationErrorf("%s are not recognised policy settings", erlangPairs(unknown))
 	}
-	return nil
+	return validateGroups(ms)
 }
 
 // setting describes one key of queues and exchanges that is not about mirroring.
@@ -156,6 +156,8 @@ var settings = map[string]setting{
 	"target-group-size":             {atLeast(1), "target group size", largerWins},
 	ConfirmWhen:                     {oneOf(ConfirmStored, ConfirmStoredOrConsumed), "confirm-when value; use stored or stored-or-consumed", 0},
 	KeepRemoved:                     {oneOf(KeepNone, KeepUnconsumed, KeepAll), "keep-removed value; use none, unconsumed or all", operatorWins},
+	GroupBy:                         {isGroupBy, "group-by value; " + groupByRemedy, 0},
+	GroupMode:                       {oneOf(GroupFair, GroupOrdered), "group-mode value; use fair or ordered", 0},
 	"consumer-timeout":              {atLeast(0), "consumer timeout", 0},
 	"consumer-disconnected-timeout": {atLeast(0), "consumer disconnected timeout", 0},
 	"federation-upstream":           {isString, "federation upstream name", 0},

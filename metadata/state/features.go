@@ -129,8 +129,10 @@ func FeatureOf(cmd Command) string {
 	case *AddStandIn, *ReadmitCopy, *NotePurge, *GiveBack, *AlterQueue, *ForgetDeleted, *DropKeptCopies, *UndeleteQueue, *UndeleteVhost:
 		return FeatureRelease8
 	case *SetPolicy:
-		if _, has := c.Policy.Definition.Raw(policy.KeepRemoved); has {
-			return FeatureRelease9
+		for _, key := range []string{policy.KeepRemoved, policy.GroupBy} {
+			if _, has := c.Policy.Definition.Raw(key); has {
+				return FeatureRelease9
+			}
 		}
 		if _, has := c.Policy.Definition.Raw(policy.ConfirmWhen); has {
 			return FeatureRelease8

@@ -98,6 +98,9 @@ type Figures struct {
 	NextRetry       clock.Even `json:"-" msgpack:"next_retry"`
 	LastRetry       clock.Even `json:"-" msgpack:"last_retry"`
 
+	// Groups is nil unless the queue divides its messages by a key.
+	Groups *Groups `json:"-" msgpack:"groups"`
+
 	// MessagesDLX are dead letters that wait for their targets. With at-least-once dead-lettering they count among Messages.
 	MessagesDLX uint64 `json:"messages_dlx"`
 	// StalledLetters counts the waiting dead letters whose target queues have accepted none for a second.

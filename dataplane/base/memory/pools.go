@@ -29,6 +29,8 @@ type Pools struct {
 	Backups *Pool
 	// HTTP counts the large responses of the HTTP API that contain messages.
 	HTTP *Pool
+	// GroupKeys counts the keys of the queues with groups.
+	GroupKeys *Pool
 
 	UnackedThrottle UnackedThrottle
 }

@@ -32,6 +32,7 @@ func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
 		}
 	}
 	s.Retry, _ = retryOf(q, args)
+	s.Groups, _ = groupsOf(q, args)
 	if s.Retry.Attempts != nil && q.DeclaredType() == state.Classic { // a classic queue has a delivery limit only if it counts attempts
 		s.DeliveryLimit = classicDeliveryLimit(args, policies)
 	}

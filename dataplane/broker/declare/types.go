@@ -230,6 +230,8 @@ func wrongTypeArgumentError(key, queue, vhost string, t state.QueueType) error {
 func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
 	args, _ := Arguments(q.Arguments) // if they cannot be decoded, the policies still apply
 	_, notes = retryOf(q, args)
+	_, ungrouped := groupsOf(q, args)
+	notes = append(notes, ungrouped...)
 	if q.Effective.ConfirmsConsumed() && !q.MayConfirmConsumed() {
 		notes = append(notes, Note{policy.ConfirmWhen, "quorum queues, streams and the queues of shovels confirm only from the disks"})
 	}

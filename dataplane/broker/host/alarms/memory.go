@@ -56,8 +56,9 @@ var plan = []planned{
 	{"histories", 2, 0, func(p *memory.Pools) **memory.Pool { return &p.Histories }},
 	{"firehose", 3, 32 << 20, func(p *memory.Pools) **memory.Pool { return &p.Firehose }},
 	{"synchronisation", 1, 0, func(p *memory.Pools) **memory.Pool { return &p.Sync }},
-	{"backups", 6, 64 << 20, func(p *memory.Pools) **memory.Pool { return &p.Backups }},
+	{"backups", 4, 64 << 20, func(p *memory.Pools) **memory.Pool { return &p.Backups }},
 	{"http_answers", 4, 0, func(p *memory.Pools) **memory.Pool { return &p.HTTP }},
+	{"group_keys", 2, 0, func(p *memory.Pools) **memory.Pool { return &p.GroupKeys }},
 }
 
 func (p planned) bytes(watermark uint64) int64 {

@@ -62,3 +62,8 @@ func (m *Masters) UnackedStats(ctx context.Context, vhost, name string) (of func
 		return cmp.Or(k.Held, all[key{k.Queue, id}])
 	}
 }
+
+// Keys asks a queue's master about the keys of its messages.
+func (m *Masters) Keys(ctx context.Context, q *state.Queue) (info.KeyReport, error) {
+	return m.copies.Keys(ctx, q.Master, q.ID)
+}

@@ -65,6 +65,7 @@ type Copies interface {
 	Watermark(ctx context.Context, node string, queue uint64) (queuehost.Watermark, error)
 	Figures(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
 	UnackedStats(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
+	Keys(ctx context.Context, node string, queue uint64) (info.KeyReport, error)
 	Peek(ctx context.Context, node string, q queuehost.PeekRequest) (queuehost.PeekAnswer, error)
 }
 

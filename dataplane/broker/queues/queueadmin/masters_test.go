@@ -343,3 +343,5 @@ func TestSynchroniseWaitsForThisNode(t *testing.T) {
 		}
 	})
 }
+
+func (*cluster) Keys(context.Context, string, uint64) (info.KeyReport, error) { return info.KeyReport{}, nil }

@@ -135,6 +135,7 @@ func (c *queueCopy) prepare() {
 	options := declare.OptionsOf(q, c.argumentsOf(q))
 	options.Limits, options.Deaths = h.cfg.QueueLimits, h.cfg.Deaths
 	options.Copies, options.Purges, options.Permits = c, c, &c.permits
+	options.KeyMemory = h.cfg.Pools.GroupKeys
 	c.process = queue.New(options)
 	c.leases.init(c)
 	c.failure.c, c.entry.c, c.moves.c, c.stall.c, c.syncing.c, c.letters.c = c, c, c, c, c, c

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/dataplane/broker/declare"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
 )
@@ -71,9 +72,11 @@ func (c *queueCopy) allSearched(position uint64) bool {
 }
 
 // MayRegain implements queue.Copies. It reports whether a lost message may still come back, from a retrieval that is under way or
-// from a member that is not synchronised.
+// from a member that is not synchronised. Only the holders can have what a promotion has lost, so unless this disk has lost messages too,
+// an ordered queue does not wait for other mirrors.
 func (c *queueCopy) MayRegain() bool {
-	unsearched := func(m state.Member) bool { return !m.Synchronised }
+	holdersSuffice := c.q.KeepsHolders() && c.q.LastLossEpoch > 0 && c.damage.lostAt.IsZero() && declare.OrdersGroups(c.q)
+	unsearched := func(m state.Member) bool { return m.Holder || (!m.Synchronised && !holdersSuffice) }
 	mayBeElsewhere := c.replica.MayRecoverRange(0, math.MaxUint64) && slices.ContainsFunc(c.q.Members, unsearched)
 	return c.replica.Retrieving() || mayBeElsewhere
 }

@@ -199,6 +199,10 @@ func (c *queueCopy) figures() info.Figures {
 		f.ExclusiveConsumerTag = e.Tag
 		f.ExclusiveConsumerPID = info.PID{Node: e.Node.Name, Creation: e.Node.Incarnation, ID: e.Connection, Serial: e.Channel}
 	}
+	f.Groups = c.process.GroupFigures()
+	if f.Groups != nil {
+		f.Memory += uint64(f.Groups.Memory)
+	}
 	f.MessagesDLX, f.PublishesWaiting = uint64(counters.DeadLetters), uint64(counters.Held)
 	if f.Messages > 0 {
 		f.ConsumerProgress = c.process.ConsumerProgress()

@@ -104,6 +104,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	a.Sync, a.MissedPreviousEpoch = c.syncing.policy(q), !c.entry.followedUntilDown(q.Epoch-1)
 	// With TwoDisks, a persistent message is confirmed only when a mirror has it too, as long as some node can take a mirror (second.go).
 	a.TwoDisks = q.ConfirmsOnTwoDisks()
+	a.OrdersGroups = declare.OrdersGroups(q)
 	a.Predecessor, a.ReleasesHolders = c.predecessor, len(a.Holders) > 0 && c.host.featureEnabled(state.FeatureRelease9)
 	a.Late, _ = q.LateCopy(self.Name)
 	c.reconsiderSecondCopy()

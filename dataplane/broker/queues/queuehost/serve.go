@@ -52,6 +52,7 @@ func (s Server) Register() {
 	s.Links.HandleCall(callSettle, link.TypedHandler(s.settle))
 	s.Links.HandleCall(callUsage, link.TypedHandler(s.usage))
 	s.Links.HandleCall(callHoldings, s.holdings)
+	s.Links.HandleCall(callKeys, link.TypedHandler(s.keys))
 	copyaccess.Register(s.Links.HandleCall, func() *copyaccess.Copies {
 		if h := s.Host(); h != nil {
 			return h.Copies()

@@ -170,6 +170,10 @@ type RingInfo struct {
 	Delayed       uint64             `msgpack:"delayed,omitempty" json:"-"`
 	NextRetry     int64              `msgpack:"next_retry,omitempty" json:"-"`
 	LastRetry     int64              `msgpack:"last_retry,omitempty" json:"-"`
+	// GroupBy is the policy's group-by. Groups is nil unless the queue has groups, and Keys unless its master has described the keys.
+	GroupBy string          `msgpack:"group_by,omitempty" json:"group_by,omitempty"`
+	Groups  *info.Groups    `msgpack:"groups,omitempty" json:"groups,omitempty"`
+	Keys    *info.KeyReport `msgpack:"keys,omitempty" json:"keys,omitempty"`
 	// SyncWaitsFor is as in info.Figures.
 	SyncWaitsFor string `msgpack:"sync_waits_for,omitempty" json:"sync_waits_for,omitempty"`
 	// OwnMode is true if Mode comes from the queue's arguments, even if a policy applies to the queue.

@@ -135,6 +135,9 @@ func (r *request) getRing() (any, error) {
 	if !r.principal.Has(rights.Monitoring) { // the sentences name other users' connections
 		found.Declarations = nil
 	}
+	if found.Keys != nil && r.checkQueuePermission("read", queue.Name) != nil {
+		found.Keys.HideKeys()
+	}
 	return ring{found, why.Explain(queue, found)}, nil
 }
 

@@ -66,6 +66,9 @@ type counts struct {
 	PagedOut            uint64  `json:"messages_paged_out"`
 	DeadLetters         uint64  `json:"messages_dlx"`
 	Delayed             uint64  `json:"messages_delayed"`
+	GroupCount          int     `json:"groups"`
+	BlockedGroups       int     `json:"groups_blocked"`
+	BlockedMessages     int     `json:"messages_blocked"`
 	LostCount           uint64  `json:"messages_lost"`
 	DoubtedCount        uint64  `json:"messages_in_doubt"`
 	Bytes               uint64  `json:"message_bytes"`
@@ -92,6 +95,7 @@ func countsOf(f *info.Figures) *counts {
 		Bytes: f.MessageBytes, BytesReady: f.MessageBytesReady, BytesUnacknowledged: f.MessageBytesUnacknowledged,
 		BytesPersistent: f.MessageBytesPersistent, BytesInRAM: f.MessageBytesRAM,
 		BytesPagedOut: f.MessageBytes - min(f.MessageBytes, f.MessageBytesRAM), ConsumerCount: f.Consumers,
+		GroupCount: f.GroupCounts().Keys, BlockedGroups: f.GroupCounts().BlockedKeys, BlockedMessages: f.GroupCounts().Waiting(),
 		Delayed: f.MessagesDelayed, BytesFootprint: f.Footprint, BackingQueueStatus: storage{Length: f.MessagesReady, Mode: "default", Version: 1},
 	}
 }

@@ -78,6 +78,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.ObjectName) (admin.RingI
 	if err != nil {
 		return ring, err
 	}
+	a.addGroups(ctx, &ring, q, figures[q.ID])
 	a.addForecasts(ctx, &ring, q)
 	marks := a.n.Masters.Watermarks(ctx, q)
 	a.n.View(func(s *state.State) {

@@ -99,12 +99,12 @@ var Kinds = []string{
 	"processor_throttled", "disk_slow", "link_slow", "clock_wrong",
 	"zone_majority", "policy_unmet", "policy_displaced", "queues_down", "queues_not_confirming", "messages_lost", "messages_in_doubt",
 	"declarations_refused", "consumers_failing", "dead_letters_dropped", "dead_letters_multiply",
-	"queues_unknown", "sync_stalled",
+	"queues_unknown", "sync_stalled", "groups_await_backlog",
 	"queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
 	"mqtt_messages_stuck", "mqtt_messages_dropped", "shovels_failing", "links_failing", "link_queues_unread",
 	"standby_behind", "standby_unfit", "certificate", "next_start", "key_files", "log_file", "stray_data",
 	"consumers_stuck", "consumers_blocked", "messages_returning", "messages_expiring", "messages_unroutable",
-	"queues_growing", "queues_paused", "confirms_slow",
+	"queues_growing", "queues_paused", "groups_shared", "confirms_slow",
 	"backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 	"standby", "few_nodes", "low_disk_limit", "guest_user", "no_tls", "checklist_unchecked",
 }
@@ -140,6 +140,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.checkQuotas()
 	e.checkEachQueue()
 	e.checkUnconfirmed()
+	e.checkGroups()
 	e.checkOutgrown()
 	e.checkClocks()
 	e.checkUnroutable()

@@ -36,6 +36,8 @@ var markings = map[string]marking{
 	"messages_returning":     {admin.MarkAttention, "messages return"},
 	"messages_expiring":      {admin.MarkAttention, "expires unread"},
 	"queues_growing":         {admin.MarkAttention, "backlog"},
+	"groups_await_backlog":   {admin.MarkAttention, "waits for backlog"},
+	"groups_shared":          {admin.MarkAttention, "keys share groups"},
 	"queues_paused":          {admin.MarkAttention, "paused"},
 
 	// The mark of these kinds follows from the finding's severity.

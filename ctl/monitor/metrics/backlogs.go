@@ -21,6 +21,12 @@ var (
 		{backlogFamily, "queue_consumers_stuck", "Consumers that hold messages for far longer than is usual, up to 8 for a queue",
 			func(q *analysedQueue) float64 { return float64(q.backlog.Stuck) }},
 		{backlogFamily, "queues_paused", "Queues that an operator has paused", func(q *analysedQueue) float64 { return oneIf(q.Paused) }},
+		{backlogFamily, "queue_groups", "Keys that have messages, in queues with groups",
+			func(q *analysedQueue) float64 { return float64(q.GroupCounts().Keys) }},
+		{backlogFamily, "queue_groups_blocked", "Keys whose ready messages wait for an earlier one",
+			func(q *analysedQueue) float64 { return float64(q.GroupCounts().BlockedKeys) }},
+		{backlogFamily, "queue_messages_blocked", "Ready messages that ordered groups hold back",
+			func(q *analysedQueue) float64 { return float64(q.GroupCounts().Waiting()) }},
 	}
 	backlogAgeMetric = metric[analysedQueue]{
 		backlogFamily, "queue_backlog_age_seconds", "Age of a backlog that is neither intended nor shrinking; without labels, the greatest",

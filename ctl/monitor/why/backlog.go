@@ -317,6 +317,8 @@ func (q *Queue) trend(clients Clients) *admin.BacklogDiagnosis {
 	switch {
 	case q.Consumers == 0:
 		who = "Clients poll the queue"
+	case q.GroupCounts().Waiting() > 0 && q.ConsumerCapacity > 0.5:
+		who = "Consumers have room, but messages wait for earlier ones of their keys"
 	case q.Consumers == 1:
 		who = "The only consumer is busy"
 	case q.SingleActiveConsumerTag != "":

@@ -49,7 +49,7 @@ func Explain(queue admin.ObjectName, r admin.RingInfo) []Reason {
 	for _, text := range slices.Concat(r.Ineffective, r.Declarations) {
 		all = append(all, Reason{Kind: Warn, Text: text})
 	}
-	all = append(all, retryReasons(r)...)
+	all = slices.Concat(all, groupReasons(queue, r), retryReasons(r))
 	if r.ConfirmWhen != "" {
 		all = append(all, Reason{Kind: OK, Text: r.ConfirmWhen})
 	}

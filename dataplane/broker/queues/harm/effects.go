@@ -40,6 +40,7 @@ func Effects(before, after *state.State, figures func(*state.Queue) info.Figures
 		}
 		c.compareCopies(q)
 		c.compareDeadLetters(q)
+		c.compareGroups(q)
 		if q.cause == causeAlteration {
 			c.compareDeclarations(q)
 		}

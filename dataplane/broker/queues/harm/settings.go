@@ -34,6 +34,7 @@ func effectiveSettings(q *state.Queue, nodes []*state.Node) []setting {
 	s := declare.SettingsFromRecord(q)
 	timeout, hasTimeout := declare.ConsumerTimeout(q)
 	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
+	groupBy, _ := q.Effective.String("group-by")
 	maxAge, byPolicy := q.Effective.String("max-age")
 	if !byPolicy {
 		maxAge, _ = args["x-max-age"].(string)
@@ -58,6 +59,7 @@ func effectiveSettings(q *state.Queue, nodes []*state.Node) []setting {
 		{"delivery-limit", limit(s.DeliveryLimit)},
 		{"delayed-retry-min", number(s.Retry.Min > 0, s.Retry.Min)},
 		{"delayed-retry-max", number(s.Retry.Max > 0, s.Retry.Max)},
+		{"group-by", text(s.Groups.Key != nil, groupBy)},
 		{"consumer-timeout", number(hasTimeout, timeout)},
 	}
 }

@@ -70,7 +70,7 @@ life-test: ## take three nodes on slow volumes through upgrades and faults, as r
 	LIFE_DIR="$(abspath $(LIFE_DIR))" $(GO) test -C integration/life -exec 'unshare --mount' -tags soak -vet=off -timeout 0 -count=1 -v
 
 ##@ The simulation
-.PHONY: simulate replay shrink simulate-scenarios simulate-limits simulate-copies simulate-scarcity simulate-workers simulate-removals simulate-processes simulate-fixed simulate-coverage
+.PHONY: simulate replay shrink simulate-scenarios simulate-limits simulate-copies simulate-scarcity simulate-workers simulate-removals simulate-groups simulate-processes simulate-fixed simulate-coverage
 
 # SEED= is the first history, HISTORIES= how many, FAULTS= how many faults each has, MINUTES= over how much virtual time, NODES= how
 # large the cluster is (three and five in turn). PLANTED= switches a deliberate fault on, STRICT= an exception of the checks off.
@@ -108,6 +108,9 @@ simulate-workers: ## play histories in which fast consumers and chains of worker
 
 simulate-removals: ## play histories in which messages are removed, searched, replayed and forgotten through faults
 	@export SEEDS=$(HISTORIES); $(SIMULATION) -v -run 'TestRemovalHistories$$'
+
+simulate-groups: ## play histories in which workers consume queues with ordered and with fair groups through faults
+	@export SEEDS=$(HISTORIES); $(SIMULATION) -v -run 'TestGroupHistories$$'
 
 simulate-processes: ## play one history from programs with different paths and environments, and compare the hashes
 	@$(SIMULATION) -v -run 'TestHistoryIsTheSameInEveryProcess$$'

@@ -69,8 +69,9 @@
 //
 //   - staged_*: staged cases of failures that once happened. Their common helpers are in staged_test.go and staging_test.go.
 //   - adoption_*, backup_*, standby_*: the tools that move a virtual host, make and restore backups, and keep a standby site.
-//   - copies_*, effects_*, removals_*, scarcity_*, workers_*: the kinds of history with those names, which docs/testing.md describes. A history
-//     of copies ends with trials of a returning backlog: copies_trial_test.go has their steps, and copies_returns_test.go has their rules.
+//   - copies_*, effects_*, groups_*, removals_*, scarcity_*, workers_*: the kinds of history with those names, which docs/testing.md describes.
+//     A history of copies ends with trials of a returning backlog: copies_trial_test.go has their steps, and copies_returns_test.go has
+//     their rules.
 //   - truth_*: the nodes' reports and forecasts.
 //   - Any other name, such as quorum_test.go, has the staged cases or the histories of that subject, or tests the file of the same name.
 //

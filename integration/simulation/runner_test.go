@@ -26,7 +26,7 @@ const historyDir = "WARREN_HISTORY"
 var players = map[string]func(*testing.T, *Scenario){
 	queuesKind: play, livenessKind: play, harmlessKind: play,
 	devicesKind: playDevices, adoptionKind: playAdoption, restoreKind: restoreRandomCluster, copiesKind: playCopies,
-	scarcityKind: playScarcity, removalsKind: playRemovals, effectsKind: playEffects,
+	scarcityKind: playScarcity, removalsKind: playRemovals, effectsKind: playEffects, groupsKind: playGroups,
 	outcomesKind: playOutcomes, sharingKind: playSharing, workersKind: playWorkers,
 }
 

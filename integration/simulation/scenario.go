@@ -25,6 +25,7 @@ const (
 	sharingKind  = "sharing"  // senders of mixed sizes share narrow links, all of which the seed chooses
 	effectsKind  = "effects"  // an operator makes random changes, whose losses must be named beforehand; the seed chooses all
 	removalsKind = "removals" // messages are removed, searched, replayed and forgotten through faults, all of which the seed chooses
+	groupsKind   = "groups"   // workers consume queues with ordered and with fair groups through faults, all of which the seed chooses
 	workersKind  = "workers"  // fast consumers and chains of workers under confirm-when: stored-or-consumed, all of which the seed chooses
 	restoreKind  = "restore"  // a backup is restored under crashes, all of which the seed chooses
 )
@@ -178,7 +179,7 @@ func (sc *Scenario) check() error {
 	}
 	err := errors.Join(
 		unknown("kind", []string{sc.Kind}, []string{queuesKind, devicesKind, livenessKind, harmlessKind, adoptionKind, copiesKind, restoreKind,
-			scarcityKind, outcomesKind, sharingKind, workersKind, removalsKind, effectsKind}),
+			scarcityKind, outcomesKind, sharingKind, workersKind, removalsKind, effectsKind, groupsKind}),
 		unknown("route", sc.Routes, everyRoute().labels()), unknown("bystander", sc.Bystanders, allBystanders()),
 		unknown("limit", slices.Collect(maps.Keys(sc.Limits)), smallLimitNames()),
 		unknown("fault", struck, append(faults, farFault.Name, crashesInTurn.Name)))
@@ -197,7 +198,7 @@ func (sc *Scenario) check() error {
 
 // seedAlone reports whether the scenario has nothing but its kind and its seed.
 func (sc *Scenario) seedAlone() bool {
-	return slices.Contains([]string{restoreKind, outcomesKind, sharingKind, workersKind, removalsKind, effectsKind}, sc.Kind)
+	return slices.Contains([]string{restoreKind, outcomesKind, sharingKind, workersKind, removalsKind, effectsKind, groupsKind}, sc.Kind)
 }
 
 func (sc *Scenario) needsFar() bool {
@@ -215,6 +216,9 @@ func (sc *Scenario) cast() string {
 	}
 	if sc.Kind == effectsKind {
 		return "An operator changes a topology with backlogs through every interface."
+	}
+	if sc.Kind == groupsKind {
+		return "Workers consume queues with ordered and with fair groups."
 	}
 	if sc.Kind == removalsKind {
 		return "Three nodes remove messages, and an operator searches, replays and forgets them."

@@ -20,6 +20,8 @@ const (
 	twoDisksDuringFault     = "a confirm has two disks while a node is unfit"
 	confirmOnOneDisk        = "a confirm has one disk"
 	faultAfterEarlyConfirm  = "a fault begins while no disk has a confirmed message"
+	groupsAltered           = "a queue with groups is altered"
+	groupsAwaitBacklog      = "a queue with groups runs without its backlog"
 )
 
 // The situations in which the return of a backlog might repeat messages, cost too much, or leave a loss reported.

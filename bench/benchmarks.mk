@@ -1,7 +1,7 @@
 # The benchmarks. The Makefile includes this file.
 
 ##@ Benchmarks
-.PHONY: bench bench-full bench-rates bench-volumes bench-growth bench-start bench-parts bench-perftest bench-amqp10 bench-mqtt
+.PHONY: bench bench-full bench-rates bench-volumes bench-growth bench-start bench-parts bench-perftest bench-amqp10 bench-mqtt bench-groups
 
 # Takes about an hour. Compares with RabbitMQ 3.13.7 and 4.2.5, which bench/peer/rabbitmq-cluster installs (micromamba) and starts;
 # BENCH_PEER= (empty) measures Warren alone. The clusters live in .warren/. Nothing else should run meanwhile. If a measurement fails, the
@@ -45,3 +45,6 @@ bench-amqp10: build ## measure AMQP 1.0 beside a quorum queue of RabbitMQ 4.2.5
 bench-mqtt: build ## measure MQTT beside RabbitMQ and Mosquitto (ALONE=1: without them)
 	.ci/need /usr/sbin/mosquitto=mosquitto
 	$(GO) test -tags compare -timeout 1h -count=1 -v -run TestMQTTFigures ./integration/compare
+
+bench-groups: ## measure groups beside RabbitMQ's hash exchange with single active consumers (ALONE=1: without RabbitMQ)
+	$(GO) test -tags compare -timeout 1h -count=1 -v -run 'TestGroup.*Figures' ./integration/compare

@@ -32,7 +32,7 @@ type examples struct {
 // pagesWithOwnTests have their blocks run by other tests, or are for contributors.
 var pagesWithOwnTests = append([]string{
 	"applications/amqp10.md", "applications/stomp.md", "benchmarks/README.md", "benchmarks/features.md", "operating/backup.md",
-	"containers.md", "kubernetes.md", "operating/proxies.md", "start/first-steps.md", retriesPage, messagesPage,
+	"containers.md", "kubernetes.md", "operating/proxies.md", "start/first-steps.md", retriesPage, groupsPage, messagesPage,
 	"operating/standby.md", "operating/altering.md", mistakesPage, topologyPage,
 }, repository.ProcedurePages...)
 

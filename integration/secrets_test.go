@@ -86,7 +86,7 @@ func TestFailedStartShowsNoSecret(t *testing.T) {
 	h.SetConfig(1, "load_definitions = "+file)
 	for _, command := range []string{"server", "check-config"} {
 		out, err := h.Command(1, "warren "+command+" --data "+h.DataDir(1)).CombinedOutput()
-		if err == nil || plantedSecret.Match(out) || !strings.Contains(string(out), "mover:(hidden)@") {
+		if err == nil || plantedSecret.Match(out) || !strings.Contains(string(out), `<<"typo">> => <<"amqp://127.0.0.1">>`) {
 			t.Errorf("%s: %v\n%s", command, err, out)
 		}
 	}

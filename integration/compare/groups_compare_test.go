@@ -1,4 +1,4 @@
-//go:build compare && linux
+//go:build compare
 
 package compare
 

@@ -131,6 +131,17 @@ func TestMessageThatWasDeliveredMeanwhileIsStoredWithItsMark(t *testing.T) {
 	}
 }
 
+func TestBatchMarksAMessageThatABackfillHasBroughtMeanwhile(t *testing.T) {
+	g := receiving(t, Limits{})
+	_, _, err := g.rep.drop(runsOf(1, 2))
+	g.must(err)
+	for seq, delivered := range map[uint64]bool{1: false, 2: true} {
+		g.must(g.rep.applyBackfill(&op{seq: seq}))
+		g.must(g.rep.storeBatchEntry(&backingqueue.Entry{Seq: seq, Delivered: delivered}))
+		wantEqual(t, "mark", g.rep.q.Delivered(seq), delivered)
+	}
+}
+
 func TestFullMirrorStillTakesABatchThatOnlyDrops(t *testing.T) {
 	g := receiving(t, Limits{})
 	g.rep.cfg.MayFill = func(int) bool { return false }

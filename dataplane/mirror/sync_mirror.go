@@ -161,8 +161,15 @@ func (r *Replica) storeBatchEntry(e *backingqueue.Entry) error {
 		return nil
 	}
 	e.Delivered = e.Delivered || r.incoming.delivered.Contains(e.Seq)
-	_, err := r.incoming.intake.put(e)
-	return err
+	stored, err := r.incoming.intake.put(e)
+	if err != nil || stored || !e.Delivered {
+		return err
+	}
+	// A Backfill has brought the message since this copy made its offer, and a Backfill carries no delivery mark.
+	if _, err := r.q.SetDelivered([]backingqueue.Range{{First: e.Seq, Last: e.Seq}}); err != nil {
+		return r.failed("mark as delivered", err)
+	}
+	return nil
 }
 
 // noteDamagedPositions is called at a new baseline. It remembers the positions that the disk has lost, which the master may send again.

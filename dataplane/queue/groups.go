@@ -121,7 +121,7 @@ func (o *groups) add(seq uint64, m *message.Message) {
 		o.left[seq] = g
 		g.away++
 	} else {
-		o.push(g, seq)
+		o.push(g, seq, int64(len(m.Body)))
 	}
 	o.review(g, false)
 }
@@ -165,7 +165,7 @@ func (o *groups) giveBack(seq uint64) {
 		return
 	}
 	g.away--
-	o.push(g, seq)
+	o.push(g, seq, o.b.BodySize(seq))
 	o.review(g, true)
 }
 
@@ -215,6 +215,7 @@ func (o *groups) removingReady(seq uint64) {
 	}
 	isFirst := g.seqs[0] == seq
 	o.change(g, func() {
+		g.bytes -= int64(len(e.Message.Body))
 		if isFirst {
 			bySeq.Pop(&g.seqs)
 		} else {
@@ -266,10 +267,10 @@ func (o *groups) pickFrom(g *keyGroup) (pick, bool) {
 	case hasLeft || !o.holds(seq):
 		o.change(g, func() {
 			bySeq.Pop(&g.seqs)
-			g.gone = max(0, g.gone-1)
+			g.gone, g.bytes = max(0, g.gone-1), g.bytes-o.b.BodySize(seq)
 		})
 	case o.takers.taken(seq):
-		o.shift(g)
+		o.shift(g, o.b.BodySize(seq))
 		o.left[seq] = g
 		g.away++
 	default:
@@ -303,15 +304,23 @@ func (o *groups) head(int) (pick, bool) {
 	return pick{}, false
 }
 
-// victim returns the oldest message of the longest group, so that one key's flood pushes out no other key's messages. While the lengths are
-// unknown, it returns the oldest message of all.
-func (o *groups) victim() (pick, bool) {
+// victim returns the oldest message of the group with the most messages, or with the most bytes, so that one key's flood pushes out no other
+// key's messages. While the lengths are unknown, it returns the oldest message of all.
+func (o *groups) victim(forBytes bool) (pick, bool) {
 	if !o.scanned || o.firstLate != math.MaxUint64 {
 		return o.head(0)
 	}
 	for len(o.byLength) > 0 {
-		if at, ok := o.pickFrom(o.byLength[0]); ok {
-			at.flood = at.group.length() > o.retries.count // otherwise the flood may be among the retries
+		// A group that is smaller than the retries is no flood, because the flood may be among the retries.
+		g := o.byLength[0]
+		flood := g.length() > o.retries.count
+		if forBytes {
+			g = o.bySize[0]
+			next, waits := o.retries.first()
+			flood = !waits || g.bytes > int64(o.retries.count)*o.b.BodySize(next.seq)
+		}
+		if at, ok := o.pickFrom(g); ok {
+			at.flood = flood
 			return at, true
 		}
 	}
@@ -321,7 +330,7 @@ func (o *groups) victim() (pick, bool) {
 func (o *groups) take(at pick, delivered bool) {
 	g := at.group
 	o.forgetRedelivered(at.seq)
-	o.shift(g)
+	o.shift(g, o.b.BodySize(at.seq))
 	if delivered {
 		o.left[at.seq] = g
 		g.away++

@@ -152,6 +152,28 @@ func TestFloodPushesOutOnlyItsOwnMessages(t *testing.T) {
 	}
 }
 
+func TestFloodOfLargeMessagesPushesOutNoSmallOnes(t *testing.T) {
+	large := strings.Repeat("0", 30)
+	for _, s := range []queue.Settings{fair(), ordered()} {
+		s.MaxBytes = limit(100)
+		r := grouped(t, queue.Options{}, s, "a1 a2 a3 a4 a5")
+		r.fill("x1" + large + " x2" + large + " x3" + large + " x4" + large)
+		r.wantHeld("a1 a2 a3 a4 a5 x3" + large + " x4" + large)
+	}
+}
+
+func TestDeliveredAndRequeuedBytesCountForTheirKey(t *testing.T) {
+	s := fair()
+	s.MaxBytes = limit(20)
+	r := grouped(t, queue.Options{}, s, "x1000000000 x2 a1 a2")
+	r.get("c", 1)
+	r.fill("a3 a4 a5 a6 a7 a8 a9 b1")
+	r.wantHeld("x1000000000 x2 a2 a3 a4 a5 a6 a7 a8 a9 b1")
+	r.requeue("c", 1, "x1000000000")
+	r.stable()
+	r.wantHeld("x2 a4 a5 a6 a7 a8 a9 b1") // x has 13 bytes, so a goes first from 16 to 12
+}
+
 func TestFloodPushesOutNoRetryOfAnotherKey(t *testing.T) {
 	s := retrying()
 	s.Groups, s.MaxLength = fair().Groups, limit(3)

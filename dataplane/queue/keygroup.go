@@ -16,7 +16,7 @@ type KeyMemory interface {
 
 const (
 	// keyBytes is the memory that a key takes, and positionBytes that of each ready message.
-	keyBytes, positionBytes = 160, 8
+	keyBytes, positionBytes = 176, 8
 	// sharedGroups is the number of groups that the keys share for which KeyMemory has no room. Their IDs are the numbers below it.
 	sharedGroups = 256
 )
@@ -26,14 +26,16 @@ type keyGroup struct {
 	id   uint64
 	seqs []uint64 // a heap of positions
 	gone int      // how many of seqs are known to be removed
+	// bytes is the size of the bodies of the others. A message that the disk has lost counts until the group is empty.
+	bytes int64
 	// away counts the messages that have left the heap and may come back: the outstanding, delayed, rejected and lent ones.
 	away           int32
 	listedAsSparse bool
 	barrier        Op // what the group waits for while it is settling
 
-	ageIndex, lengthIndex int32 // in the keyIndex's heaps, while seqs is not empty
-	line                  *groupLine
-	previous, next        *keyGroup // in line
+	ageIndex, lengthIndex, sizeIndex int32 // in the keyIndex's heaps, while seqs is not empty
+	line                             *groupLine
+	previous, next                   *keyGroup // in line
 }
 
 // length is the number of the group's ready messages.
@@ -73,14 +75,14 @@ func (g *keyGroup) moveTo(to *groupLine) {
 	to.last, to.groups, to.messages = g, to.groups+1, to.messages+g.length()
 }
 
-// keyIndex finds a group by its key, and the groups with the oldest and with the most messages.
+// keyIndex finds a group by its key, and the groups with the oldest message, with the most messages and with the most bytes.
 type keyIndex struct {
-	memory          KeyMemory // nil sets no limit
-	byID            map[uint64]*keyGroup
-	byAge, byLength []*keyGroup // heaps of the groups that have messages
-	messages        int         // the sum of the groups' lengths
-	shared          int         // how many of the groups are shared ones
-	mostKeys        int         // since byID was made
+	memory                  KeyMemory // nil sets no limit
+	byID                    map[uint64]*keyGroup
+	byAge, byLength, bySize []*keyGroup // heaps of the groups that have messages
+	messages                int         // the sum of the groups' lengths
+	shared                  int         // how many of the groups are shared ones
+	mostKeys                int         // since byID was made
 }
 
 var (
@@ -91,6 +93,12 @@ var (
 	longestFirst = minheap.Order[*keyGroup]{
 		Less:   func(a, b *keyGroup) bool { return compareLengths(a, b) < 0 },
 		OnMove: func(g *keyGroup, index int) { g.lengthIndex = int32(index) },
+	}
+	largestFirst = minheap.Order[*keyGroup]{
+		Less: func(a, b *keyGroup) bool {
+			return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.seqs[0], b.seqs[0])) < 0
+		},
+		OnMove: func(g *keyGroup, index int) { g.sizeIndex = int32(index) },
 	}
 )
 
@@ -147,7 +155,7 @@ func (x *keyIndex) forget(g *keyGroup) {
 			smaller[id] = kept
 		}
 		x.byID, x.mostKeys = smaller, len(smaller)
-		x.byAge, x.byLength = slices.Clone(x.byAge), slices.Clone(x.byLength)
+		x.byAge, x.byLength, x.bySize = slices.Clone(x.byAge), slices.Clone(x.byLength), slices.Clone(x.bySize)
 	}
 }
 
@@ -174,17 +182,30 @@ func (x *keyIndex) change(g *keyGroup, edit func()) {
 	case has && had:
 		oldestFirst.Fix(x.byAge, int(g.ageIndex))
 		longestFirst.Fix(x.byLength, int(g.lengthIndex))
+		largestFirst.Fix(x.bySize, int(g.sizeIndex))
 	case has:
 		oldestFirst.Push(&x.byAge, g)
 		longestFirst.Push(&x.byLength, g)
+		largestFirst.Push(&x.bySize, g)
 	case had:
-		g.gone = 0
+		g.gone, g.bytes = 0, 0
 		oldestFirst.Remove(&x.byAge, int(g.ageIndex))
 		longestFirst.Remove(&x.byLength, int(g.lengthIndex))
+		largestFirst.Remove(&x.bySize, int(g.sizeIndex))
 	}
 }
 
-func (x *keyIndex) push(g *keyGroup, seq uint64) { x.change(g, func() { bySeq.Push(&g.seqs, seq) }) }
+// push adds the position of a message with a body of so many bytes to a group, and shift removes the group's first position.
+func (x *keyIndex) push(g *keyGroup, seq uint64, bytes int64) {
+	x.change(g, func() {
+		bySeq.Push(&g.seqs, seq)
+		g.bytes += bytes
+	})
+}
 
-// shift removes the first position of a group.
-func (x *keyIndex) shift(g *keyGroup) { x.change(g, func() { bySeq.Pop(&g.seqs) }) }
+func (x *keyIndex) shift(g *keyGroup, bytes int64) {
+	x.change(g, func() {
+		bySeq.Pop(&g.seqs)
+		g.bytes -= bytes
+	})
+}

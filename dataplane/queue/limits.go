@@ -97,7 +97,8 @@ func (p *Process) trim() {
 	var rs []backingqueue.Range
 	gone, bytes := 0, int64(0)
 	for p.active() && p.letters.canDiscard() && p.exceedsRaisedLimits(-gone, -bytes) {
-		e, ok := p.takeHead()
+		_, overBytes := p.excess(0, -bytes-p.restores.surplus.bytes)
+		e, ok := p.takeHead(overBytes > 0)
 		if !ok {
 			break
 		}
@@ -112,8 +113,8 @@ func (p *Process) trim() {
 
 // takeHead takes the message that a full queue drops: the order's victim, or the retry that is due next if the victim was chosen for its
 // age and is younger.
-func (p *Process) takeHead() (backingqueue.Entry, bool) {
-	at, e, ok := p.ready.victim()
+func (p *Process) takeHead(forBytes bool) (backingqueue.Entry, bool) {
+	at, e, ok := p.ready.victim(forBytes)
 	if next, waits := p.retries.first(); waits && (!ok || (next.seq < e.Seq && !at.flood)) {
 		p.cancelRetry(next.seq)
 		return p.read(next.seq)

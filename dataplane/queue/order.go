@@ -38,10 +38,10 @@ type order interface {
 	purged(last uint64)
 	missingChanged()
 
-	// next returns the message to deliver, and victim the message that a full queue drops. A lane is a line of messages at whose head they
-	// expire, and head returns the first message of one.
+	// next returns the message to deliver, and victim the message that a full queue drops; forBytes says that its limit in bytes is exceeded.
+	// A lane is a line of messages at whose head they expire, and head returns the first message of one.
 	next() (pick, bool)
-	victim() (pick, bool)
+	victim(forBytes bool) (pick, bool)
 	lanes() int
 	head(lane int) (pick, bool)
 	// take removes the message that was just picked from the ready ones, for a delivery or because the message is discarded.
@@ -59,7 +59,7 @@ type pick struct {
 	lane  int       // in a priority queue
 	group *keyGroup // in a queue with groups
 	again bool      // the message was given back
-	// flood says that a victim was chosen for the length of its group, and not for its age.
+	// flood says that a victim was chosen for the length or the size of its group, and not for its age.
 	flood bool
 }
 

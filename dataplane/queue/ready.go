@@ -89,8 +89,10 @@ func (r *ready) readChosen(choose func() (pick, bool)) (at pick, e backingqueue.
 func (r *ready) peek(lane int) (pick, backingqueue.Entry, bool) {
 	return r.readChosen(func() (pick, bool) { return r.order.head(lane) })
 }
-func (r *ready) first() (pick, backingqueue.Entry, bool)  { return r.readChosen(r.order.next) }
-func (r *ready) victim() (pick, backingqueue.Entry, bool) { return r.readChosen(r.order.victim) }
+func (r *ready) first() (pick, backingqueue.Entry, bool) { return r.readChosen(r.order.next) }
+func (r *ready) victim(forBytes bool) (pick, backingqueue.Entry, bool) {
+	return r.readChosen(func() (pick, bool) { return r.order.victim(forBytes) })
+}
 
 // lowestHead returns the lowest position among the first messages of all lanes, or the highest possible one if no message is ready.
 func (r *ready) lowestHead() uint64 {

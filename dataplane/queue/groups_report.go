@@ -73,7 +73,8 @@ func (p *Process) describeGroup(o *groups, g *keyGroup) info.Group {
 	if i := slices.IndexFunc(g.seqs, p.holds); i >= 0 {
 		e, ok := p.read(g.seqs[i])
 		if ok {
-			d.Key = new(p.set.Groups.Key.Of(&e.Message))
+			key := p.set.Groups.Key.Of(&e.Message)
+			d.Key = new(key[:min(len(key), info.MaxKeyBytes)])
 		}
 	}
 	return d

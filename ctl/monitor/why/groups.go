@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
@@ -36,7 +37,7 @@ func groupReasons(queue admin.ObjectName, r admin.RingInfo) (all []Reason) {
 		say(OK, "The master has yet to read the keys of %s, which get no turns until then.", counted(int64(g.Unscanned), "message"))
 	}
 	if g.BlockedKeys > 0 {
-		say(OK, "In %s, %s must wait for an earlier one.%s", counted(int64(g.BlockedKeys), "key"), counted(int64(g.BlockedMessages), "message"),
+		say(OK, "%s of %s must wait for an earlier message.%s", counted(int64(g.BlockedMessages), "message"), counted(int64(g.BlockedKeys), "key"),
 			blockerSentence(keys.LongestBlocked))
 	}
 	if g.BehindLate > 0 {
@@ -87,7 +88,7 @@ func longestSentence(longest []info.Group) string {
 	for _, g := range longest {
 		parts = append(parts, fmt.Sprintf("%s (%d)", nameOfGroup(g), g.Messages))
 	}
-	return " The most ready messages have " + strings.Join(parts, ", ") + "."
+	return " The longest, by ready messages: " + strings.Join(parts, ", ") + "."
 }
 
 // blockerSentence returns a sentence, with a space before it, on the message that blocks a group.
@@ -125,7 +126,7 @@ func nameOfGroup(g info.Group) string {
 	case g.Key != nil && *g.Key == "":
 		return "the group without a key"
 	case g.Shared:
-		return quoteKey(g.Key, "a hidden key") + " and others"
+		return quoteKey(g.Key, "a hidden key") + " in a shared group"
 	}
 	return quoteKey(g.Key, "a hidden key")
 }
@@ -135,5 +136,9 @@ func quoteKey(text *string, hidden string) string {
 	if text == nil {
 		return hidden
 	}
-	return fmt.Sprintf("%.*q", longestKeyText, *text)
+	quoted := fmt.Sprintf("%.*q", longestKeyText, *text)
+	if utf8.RuneCountInString(*text) > longestKeyText {
+		quoted += "…"
+	}
+	return quoted
 }

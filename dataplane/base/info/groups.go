@@ -40,8 +40,8 @@ type KeyReport struct {
 	Dominant *DominantHeader `json:"dominant_header,omitempty" msgpack:"d,omitempty"`
 }
 
-// MaxLongestGroups is the greatest length of KeyReport.Longest.
-const MaxLongestGroups = 5
+// MaxLongestGroups is the greatest length of KeyReport.Longest, and MaxKeyBytes that of a key in a report.
+const MaxLongestGroups, MaxKeyBytes = 5, 255
 
 // DominantHeader is a header that has the same Value in so many Messages of those that were Sampled.
 type DominantHeader struct {
@@ -64,7 +64,8 @@ func (r *KeyReport) HideKeys() {
 
 // Group describes the messages of one key.
 type Group struct {
-	// Key is "" for the messages without a key, and nil if it is unknown or not shown. A Shared group also has messages of other keys.
+	// Key is "" for the messages without a key, and nil if it is unknown or not shown. It is cut after MaxKeyBytes. A Shared group
+	// may also have messages of other keys.
 	Key      *string       `json:"key" msgpack:"k"`
 	Shared   bool          `json:"shared" msgpack:"s,omitempty"`
 	Messages int           `json:"messages_ready" msgpack:"m"`

@@ -71,14 +71,19 @@ func MayHaveGroups(q *state.Queue) bool {
 // OrdersGroups reports whether a queue has ordered groups.
 func OrdersGroups(q *state.Queue) bool { return q.Effective.OrdersGroups() && MayHaveGroups(q) }
 
-// groupsOf returns the groups that a queue's policy asks for, or else a note if they cannot apply to the queue.
+// groupsOf returns the groups that a queue's policy asks for, and notes on the settings for groups that have no effect.
 func groupsOf(q *state.Queue, args door.Table) (groups queue.Groups, notes []Note) {
+	for _, key := range []string{policy.GroupBy, policy.GroupMode} {
+		if _, given := args["x-"+key]; given {
+			notes = append(notes, Note{"x-" + key, "only a policy sets groups, with the key " + key})
+		}
+	}
 	by, set := q.Effective.String(policy.GroupBy)
 	if !set {
-		return groups, nil
+		return groups, notes
 	}
 	if reason := whyNoGroups(q, args); reason != "" {
-		return groups, []Note{{policy.GroupBy, reason}}
+		return groups, append(notes, Note{policy.GroupBy, reason})
 	}
 	groups.Ordered = q.Effective.OrdersGroups()
 	if name, is := strings.CutPrefix(by, policy.GroupByHeader); is {
@@ -88,7 +93,7 @@ func groupsOf(q *state.Queue, args door.Table) (groups queue.Groups, notes []Not
 	} else {
 		groups.Key = groupProperties[strings.TrimPrefix(by, policy.GroupByProperty)]
 	}
-	return groups, nil
+	return groups, notes
 }
 
 // DominantHeader finds a header in a sample of encoded properties that would make a useful key: four in five messages have the same text

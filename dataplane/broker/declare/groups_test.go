@@ -55,6 +55,14 @@ func TestGroupsThatCannotApplyAreReported(t *testing.T) {
 	}
 }
 
+func TestArgumentForGroupsIsReported(t *testing.T) {
+	args, err := field.AppendTable(nil, door.Table{"x-group-by": "routing-key"})
+	must.Succeed(t, err)
+	if notes := SettingsWithoutEffect(&state.Queue{Name: "jobs", Arguments: args}); len(notes) != 1 || notes[0].Argument != "x-group-by" {
+		t.Errorf("the notes are %v", notes)
+	}
+}
+
 func TestWhichHeaderDominates(t *testing.T) {
 	sample := func(tenants ...string) (all [][]byte) {
 		for _, tenant := range tenants {

@@ -13,7 +13,9 @@ func (c *comparison) compareGroups(q *queueChange) {
 	if reason := whyUngrouped(q.after); reason != "" && whyUngrouped(q.before) == "" && q.cause != causeAlteration {
 		c.note(q.after, "group-by has no effect: "+reason)
 	}
-	mayWait := func(record *state.Queue, s declare.Settings) bool { return s.Groups.Ordered && waitsForSyncQueue(record) }
+	mayWait := func(record *state.Queue, s declare.Settings) bool {
+		return s.Groups.Ordered && waitsForSyncQueue(record)
+	}
 	if mayWait(q.after, q.has) && !mayWait(q.before, q.had) {
 		c.note(q.after, `if an unsynchronised mirror takes over, ordered groups deliver nothing until the backlog has returned; `+
 			`add "ha-sync-mode":"automatic"`)

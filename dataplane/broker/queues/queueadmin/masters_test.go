@@ -344,4 +344,6 @@ func TestSynchroniseWaitsForThisNode(t *testing.T) {
 	})
 }
 
-func (*cluster) Keys(context.Context, string, uint64) (info.KeyReport, error) { return info.KeyReport{}, nil }
+func (*cluster) Keys(context.Context, string, uint64) (info.KeyReport, error) {
+	return info.KeyReport{}, nil
+}

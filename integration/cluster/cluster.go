@@ -235,7 +235,11 @@ func (c *Cluster) command(ctx context.Context, args ...string) *exec.Cmd {
 
 // env gives the cluster a registry of nodes of its own, so that clusters with the same node names do not meet.
 func (c *Cluster) env() []string {
-	return append(os.Environ(), registryEnv+c.Dir, rwlock.CheckVariable+"=1")
+	env := append(os.Environ(), registryEnv+c.Dir)
+	if _, measures := c.t.(*testing.B); measures { // the check of locks costs processor time that no user's node spends
+		return env
+	}
+	return append(env, rwlock.CheckVariable+"=1")
 }
 
 const registryEnv = "XDG_RUNTIME_DIR="

@@ -175,10 +175,10 @@ func (k *keyedTarget) flood(messages, size int) {
 	k.publish(size, func(n int) (string, bool) { return "flood", n < messages })
 }
 
-// quietWaits publishes one message for each of 32 quiet tenants while workers with a prefetch of 10 work off a flood. It returns how long
+// quietWaits publishes one message for each of 100 quiet tenants while workers with a prefetch of 10 work off a flood. It returns how long
 // the messages took, in ascending order. A message that has not arrived after the limit is left out.
 func (k *keyedTarget) quietWaits(limit time.Duration) (waits []time.Duration) {
-	const tenants = 32
+	const tenants = 100
 	var sent sync.Map
 	arrived := make(chan time.Duration, tenants)
 	stop := k.work(10, func(d *amqp.Delivery) {
@@ -223,7 +223,7 @@ func TestGroupWaitFigures(t *testing.T) {
 		}
 		for broker, k := range targets {
 			k.flood(backlog, 100)
-			t.Logf("32 quiet messages behind %d in %s: %s", backlog, broker, describeWaits(k.quietWaits(time.Minute)))
+			t.Logf("100 quiet messages behind %d in %s: %s", backlog, broker, describeWaits(k.quietWaits(time.Minute)))
 			_, ch := harness.ChannelTo(t, k.uri)
 			for _, queue := range k.queues {
 				_, err := ch.QueueDelete(queue, false, false, false)
@@ -244,7 +244,7 @@ func TestGroupFailoverFigures(t *testing.T) {
 			if !cached {
 				keepUncached(t, c.Dir)
 			}
-			t.Logf("32 quiet messages behind %d: %s", backlog, describeWaits(k.quietWaits(time.Minute)))
+			t.Logf("100 quiet messages behind %d: %s", backlog, describeWaits(k.quietWaits(time.Minute)))
 			k.uri = c.URI(2)
 			c.Kill(1)
 			t.Logf("the same just after the master's crash: %s", describeWaits(k.quietWaits(5*time.Minute)))

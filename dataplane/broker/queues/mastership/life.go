@@ -87,10 +87,18 @@ func damageReport(q *state.Queue, node string) *state.MirrorUnsynchronised {
 // of the view or alone in it. Only then may the copy be opened again, or the ring would mistake it for the member that has failed.
 //
 // A failed mirror is dropped. A failed master with a synchronised mirror reports itself as unsynchronised, so that the mirror takes over.
-// Any other master keeps the queue, and has its mirrors dropped one by one.
+// So does a master whose promotion can be taken back, even if it is alone. Any other master keeps the queue, and has its mirrors dropped
+// one by one.
 func LeaveView(q *state.Queue, self protocol.NodeID) state.Command {
 	own, ok := q.Member(self.Name)
-	if !ok || own.State != state.MemberUp || own.Incarnation != self.Incarnation || len(q.View()) == 1 {
+	if !ok || own.State != state.MemberUp || own.Incarnation != self.Incarnation {
+		return nil
+	}
+	report := &state.MirrorUnsynchronised{Queue: q.ID, Node: own.Node, Incarnation: own.Incarnation, JoinIndex: own.JoinIndex, Reason: "the copy has failed"}
+	if q.Master == self.Name && q.MayWithdrawPromotion() {
+		return report
+	}
+	if len(q.View()) == 1 {
 		return nil
 	}
 	leaving := own
@@ -99,10 +107,8 @@ func LeaveView(q *state.Queue, self protocol.NodeID) state.Command {
 			switch {
 			case m.Node == self.Name || m.State != state.MemberUp:
 			case m.Synchronised:
-				return &state.MirrorUnsynchronised{
-					Queue: q.ID, Node: own.Node, Incarnation: own.Incarnation, JoinIndex: own.JoinIndex, Reason: "the copy has failed",
-					UnlessLast: true, // refused if no other member is synchronised by then
-				}
+				report.UnlessLast = true // refused if no other member is synchronised by then
+				return report
 			case leaving.Node == self.Name:
 				leaving = m
 			}

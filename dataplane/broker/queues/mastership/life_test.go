@@ -153,6 +153,21 @@ func TestLeaveView(t *testing.T) {
 	}
 }
 
+func TestFailedCopyGivesAProvisionalPromotionBack(t *testing.T) {
+	old := up("old", 1)
+	old.State = state.MemberAway
+	for _, members := range [][]state.Member{{old, up("a", 1)}, {old, up("a", 1), up("c", 1)}} {
+		q := &state.Queue{
+			ID: 7, Master: "a", Members: members, Status: state.QueueRunning, Epoch: 2, LastLossEpoch: 2,
+			LossyPromotion: &state.LossyPromotion{Predecessor: "old"}, PromotionUndo: &state.PromotionUndo{},
+		}
+		want := &state.MirrorUnsynchronised{Queue: 7, Node: "a", Incarnation: 1, JoinIndex: members[1].JoinIndex, Reason: "the copy has failed"}
+		if got := LeaveView(q, id("a", 1)); !reflect.DeepEqual(got, want) {
+			t.Errorf("with %d members: %+v", len(members), got)
+		}
+	}
+}
+
 // TestDepart is the table of all cases for the copy a. Only a queue that keeps holders readmits a copy.
 func TestDepart(t *testing.T) {
 	const notLate, unknownPosition = -1, 0

@@ -236,16 +236,13 @@ func (p *publisher) prepareGiveBack(e *backingqueue.Entry) (m message.Message, q
 }
 
 // lostSinceProgress reports whether the queue of an owed set has had a promotion with loss since the set's progress began, and returns the
-// epoch of that promotion. The queue may then lack the messages that the set counts as given back.
+// epoch of that promotion. The queue may then lack the messages that the set counts as given back, also if an operator continues the set.
 func (p *publisher) lostSinceProgress() (epoch uint64, lost bool) {
-	if p.to.owedTo == 0 { // an operator salvages the set
-		return 0, false
-	}
-	q, exists := p.cfg.Queue(p.to.owedTo)
-	if !exists {
-		return 0, false
-	}
 	set := &p.aside.Set
+	q, exists := p.cfg.Queue(set.Queue)
+	if set.GiveBack == nil || !exists || p.target != queueTarget(q.Name, q.Vhost) {
+		return 0, false
+	}
 	return q.LastLossEpoch, q.LastLossEpoch > max(set.LossEpoch, set.GiveBack.Since)
 }
 

@@ -192,3 +192,32 @@ func TestSetOfAHistoryIsNotOwed(t *testing.T) {
 		}
 	})
 }
+
+func TestOperatorBeginsASetAgainAfterItsQueueHasLostMessages(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		id := r.declare("orders")
+		var lost atomic.Bool
+		r.cfg.Queue = func(id backingqueue.ID) (*state.Queue, bool) {
+			q, exists := r.queues.Queue(id)
+			if exists && lost.Load() {
+				q = new(*q)
+				q.LastLossEpoch, q.GivenBack = 10, nil
+			}
+			return q, exists
+		}
+		r.cfg.Room = func(context.Context, *state.Queue) (*selection.Room, error) {
+			return &selection.Room{Messages: 2 - int64(r.queues.Len(id)), Bytes: 100}, nil
+		}
+		r.owe(id, 1, 3)
+		r.run()
+		lost.Store(true)
+		sets, err := r.Sets()
+		must.Succeed(t, err)
+		out, err := r.Publish(t.Context(), Request{Set: sets[0].Name, AllowOverflow: true})
+		must.Succeed(t, err)
+		if got := r.queues.Bodies(id); !slices.Equal(got, []string{"1", "2", "1", "2", "3"}) || out.Before != 0 || out.Published != 3 {
+			t.Errorf("the queue has got %v, and the result is %+v", got, out)
+		}
+	})
+}

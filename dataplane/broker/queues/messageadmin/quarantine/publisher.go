@@ -76,10 +76,6 @@ func (p *publisher) close() {
 
 // run publishes the set's remaining messages in batches, and marks each batch in the set once it is confirmed.
 func (p *publisher) run(ctx context.Context) error {
-	if epoch, lost := p.lostSinceProgress(); lost {
-		p.aside.Restart()
-		p.aside.Set.LossEpoch = epoch
-	}
 	for e, err := range p.aside.Messages() {
 		if err != nil {
 			return err

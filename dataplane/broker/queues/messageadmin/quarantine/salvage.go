@@ -161,9 +161,13 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	for _, d := range aside.Damage {
 		out.Damage += d + "\n"
 	}
-	out.VHost, out.Before = r.VHost, aside.Set.Published
 	p := newPublisher(&s.cfg, up, aside, r, out.Target)
 	defer p.close()
+	if epoch, lost := p.lostSinceProgress(); lost {
+		aside.Restart()
+		aside.Set.LossEpoch = epoch
+	}
+	out.VHost, out.Before = r.VHost, aside.Set.Published
 	err = p.run(ctx)
 	out.Published = aside.Set.Published - out.Before
 	if r.resume != nil && lacksRoom(err) {

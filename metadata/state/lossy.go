@@ -30,7 +30,6 @@ type PromotionUndo struct {
 	LateCopies []LateCopy        `msgpack:"c,omitempty"`
 	Earlier    *LossyPromotion   `msgpack:"e,omitempty"`
 	Members    []Member          `msgpack:"m"`
-	GivenBack  []Span            `msgpack:"g,omitempty"`
 }
 
 // ReportFollowing (FeatureRelease9) is an unsynchronised mirror's answer to being chosen as master in Epoch.
@@ -89,7 +88,6 @@ func (q *Queue) allowWithdrawal(was *Queue) {
 		return
 	}
 	undo := &PromotionUndo{Vouchers: slices.Clone(was.vouching()), LateCopies: was.LateCopies, Earlier: was.LossyPromotion, Members: was.Members}
-	undo.GivenBack = was.GivenBack
 	for _, p := range was.Reserve {
 		if !hasPlace(undo.Vouchers, p.Node) {
 			undo.Vouchers = append(undo.Vouchers, p)
@@ -132,7 +130,7 @@ func (s *State) withdrawPromotion(q *Queue, m *Member) {
 		m.Temporary, m.Leaving = undo.Members[i].Temporary, undo.Members[i].Leaving
 	}
 	q.Master, q.LastLossEpoch, q.LossyPromotion = promotion.Predecessor, promotion.EarlierLossEpoch, undo.Earlier
-	q.LateCopies, q.GivenBack = slices.Clone(undo.LateCopies), undo.GivenBack
+	q.LateCopies = slices.Clone(undo.LateCopies)
 	s.promoteSuccessor(q, true, func() []NodeIncarnation { return undo.Vouchers })
 	if q.AwaitsFollowingReport() {
 		q.PromotionUndo = undo

@@ -169,8 +169,4 @@ func TestNoteOfReturnedMessagesDoesNotOutliveALoss(t *testing.T) {
 	if got := m.queue(id).GivenBack; got != nil {
 		t.Errorf("after a loss, %v count as returned", got)
 	}
-	m.ok(&ReportFollowing{Queue: id, Epoch: 2, Node: "b", Incarnation: 1})
-	if got := m.queue(id).GivenBack; !reflect.DeepEqual(got, first) {
-		t.Errorf("after the promotion was taken back, %v count as returned", got)
-	}
 }

@@ -21,9 +21,9 @@ type fifo struct {
 // requeued is a message that was given back. It is delivered after all positions below before.
 type requeued struct{ seq, before uint64 }
 
-func (f *fifo) victim(bool) (pick, bool) { return f.next() }
-func (f *fifo) head(int) (pick, bool)    { return f.next() }
-func (f *fifo) reorders() bool           { return f.behind.Len() > 0 }
+func (f *fifo) victim(int64) (pick, bool) { return f.next() }
+func (f *fifo) head(int) (pick, bool)     { return f.next() }
+func (f *fifo) reorders() bool            { return f.behind.Len() > 0 }
 
 func (f *fifo) giveBack(seq uint64) {
 	if seq < f.cursor {

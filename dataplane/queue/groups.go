@@ -306,7 +306,7 @@ func (o *groups) head(int) (pick, bool) {
 
 // victim returns the oldest message of the group with the most messages, or with the most bytes, so that one key's flood pushes out no other
 // key's messages. While the lengths are unknown, it returns the oldest message of all.
-func (o *groups) victim(forBytes bool) (pick, bool) {
+func (o *groups) victim(excessiveBytes int64) (pick, bool) {
 	if !o.scanned || o.firstLate != math.MaxUint64 {
 		return o.head(0)
 	}
@@ -314,10 +314,9 @@ func (o *groups) victim(forBytes bool) (pick, bool) {
 		// A group that is smaller than the retries is no flood, because the flood may be among the retries.
 		g := o.byLength[0]
 		flood := g.length() > o.retries.count
-		if forBytes {
+		if excessiveBytes > 0 {
 			g = o.bySize[0]
-			next, waits := o.retries.first()
-			flood = !waits || g.bytes > int64(o.retries.count)*o.b.BodySize(next.seq)
+			flood = g.bytes > excessiveBytes-o.bytes // the bytes in no group are those of the retries
 		}
 		if at, ok := o.pickFrom(g); ok {
 			at.flood = flood

@@ -328,6 +328,19 @@ func TestFloodOfRetriesPushesOutNoReadyMessageOfAnotherKey(t *testing.T) {
 	r.wantHeld("x2 x3 y1 y2 x4")
 }
 
+func TestLargeRetriesBehindASmallOnePushOutNoReadyMessage(t *testing.T) {
+	large := "x2" + strings.Repeat("0", 30)
+	s := retrying()
+	s.Groups, s.MaxBytes = fair().Groups, limit(40)
+	r := grouped(t, queue.Options{}, s, "x1 "+large)
+	for _, body := range []string{"x1-0", large + "-0"} {
+		r.get("c", 1)
+		r.requeue("c", 1, body)
+	}
+	r.fill("a1 a2 a3 a4 a5")
+	r.wantHeld("a1 a2 a3 a4 a5")
+}
+
 func TestKeyWaitsForTheRemovalOfItsReadyMessage(t *testing.T) {
 	r := grouped(t, queue.Options{}, ordered(), "x1 x2")
 	r.proc.Lend(1, 2)

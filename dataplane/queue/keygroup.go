@@ -81,6 +81,7 @@ type keyIndex struct {
 	byID                    map[uint64]*keyGroup
 	byAge, byLength, bySize []*keyGroup // heaps of the groups that have messages
 	messages                int         // the sum of the groups' lengths
+	bytes                   int64       // the sum of the groups' bytes
 	shared                  int         // how many of the groups are shared ones
 	mostKeys                int         // since byID was made
 }
@@ -169,7 +170,7 @@ func (x *keyIndex) release() {
 
 // change calls edit, which changes a group's messages, and brings the counts and the heaps up to date.
 func (x *keyIndex) change(g *keyGroup, edit func()) {
-	had, before := len(g.seqs) > 0, g.length()
+	had, before, bytesBefore := len(g.seqs) > 0, g.length(), g.bytes
 	edit()
 	if cap(g.seqs) > 16 && len(g.seqs) < cap(g.seqs)/4 {
 		g.seqs = slices.Clone(g.seqs)
@@ -193,6 +194,7 @@ func (x *keyIndex) change(g *keyGroup, edit func()) {
 		longestFirst.Remove(&x.byLength, int(g.lengthIndex))
 		largestFirst.Remove(&x.bySize, int(g.sizeIndex))
 	}
+	x.bytes += g.bytes - bytesBefore
 }
 
 // push adds the position of a message with a body of so many bytes to a group, and shift removes the group's first position.

@@ -97,8 +97,7 @@ func (p *Process) trim() {
 	var rs []backingqueue.Range
 	gone, bytes := 0, int64(0)
 	for p.active() && p.letters.canDiscard() && p.exceedsRaisedLimits(-gone, -bytes) {
-		_, overBytes := p.excess(0, -bytes-p.restores.surplus.bytes)
-		e, ok := p.takeHead(overBytes > 0)
+		e, ok := p.takeHead(bytes)
 		if !ok {
 			break
 		}
@@ -112,9 +111,13 @@ func (p *Process) trim() {
 }
 
 // takeHead takes the message that a full queue drops: the order's victim, or the retry that is due next if the victim was chosen for its
-// age and is younger.
-func (p *Process) takeHead(forBytes bool) (backingqueue.Entry, bool) {
-	at, e, ok := p.ready.victim(forBytes)
+// age and is younger. droppedBytes is the size of the messages that were taken before, and are still stored.
+func (p *Process) takeHead(droppedBytes int64) (backingqueue.Entry, bool) {
+	var excessiveBytes int64
+	if _, over := p.excess(0, -droppedBytes-p.restores.surplus.bytes); over > 0 {
+		excessiveBytes = p.readyBytes() - droppedBytes
+	}
+	at, e, ok := p.ready.victim(excessiveBytes)
 	if next, waits := p.retries.first(); waits && (!ok || (next.seq < e.Seq && !at.flood)) {
 		p.cancelRetry(next.seq)
 		return p.read(next.seq)

@@ -38,10 +38,11 @@ type order interface {
 	purged(last uint64)
 	missingChanged()
 
-	// next returns the message to deliver, and victim the message that a full queue drops; forBytes says that its limit in bytes is exceeded.
-	// A lane is a line of messages at whose head they expire, and head returns the first message of one.
+	// next returns the message to deliver, and victim the message that a full queue drops. excessiveBytes is the size of all ready messages and
+	// retries if that exceeds the limit in bytes, and otherwise 0. A lane is a line of messages at whose head they expire, and head returns the
+	// first message of one.
 	next() (pick, bool)
-	victim(forBytes bool) (pick, bool)
+	victim(excessiveBytes int64) (pick, bool)
 	lanes() int
 	head(lane int) (pick, bool)
 	// take removes the message that was just picked from the ready ones, for a delivery or because the message is discarded.

@@ -25,9 +25,9 @@ type level struct {
 	returned []uint64 // a heap
 }
 
-func (r *priorities) lanes() int               { return len(r.levels) }
-func (*priorities) reorders() bool             { return true }
-func (r *priorities) victim(bool) (pick, bool) { return r.next() }
+func (r *priorities) lanes() int                { return len(r.levels) }
+func (*priorities) reorders() bool              { return true }
+func (r *priorities) victim(int64) (pick, bool) { return r.next() }
 
 // next returns the head of the highest level that has one.
 func (r *priorities) next() (pick, bool) {

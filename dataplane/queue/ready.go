@@ -90,8 +90,8 @@ func (r *ready) peek(lane int) (pick, backingqueue.Entry, bool) {
 	return r.readChosen(func() (pick, bool) { return r.order.head(lane) })
 }
 func (r *ready) first() (pick, backingqueue.Entry, bool) { return r.readChosen(r.order.next) }
-func (r *ready) victim(forBytes bool) (pick, backingqueue.Entry, bool) {
-	return r.readChosen(func() (pick, bool) { return r.order.victim(forBytes) })
+func (r *ready) victim(excessiveBytes int64) (pick, backingqueue.Entry, bool) {
+	return r.readChosen(func() (pick, bool) { return r.order.victim(excessiveBytes) })
 }
 
 // lowestHead returns the lowest position among the first messages of all lanes, or the highest possible one if no message is ready.

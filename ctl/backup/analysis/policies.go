@@ -135,8 +135,9 @@ func (c Cluster) tryPolicies(ctx context.Context, t *policyTrial, r check.Result
 		e.Objects = slices.DeleteFunc(e.Objects, func(o info.AffectedObject) bool {
 			return e.ObjectType != "exchange" && idle[[2]string{e.VHost, o.Name}]
 		})
+		removes := e.Kind.IsLoss() || e.Kind == info.EffectDeadLetters // a restore must not move the cluster's messages unasked
 		for p, i := range t.policies {
-			if e.Kind.IsLoss() && len(e.Objects) > 0 && harm.IsCausedBy(e, p[1], p[2], p[0] == catalog.OperatorPolicy) {
+			if removes && len(e.Objects) > 0 && harm.IsCausedBy(e, p[1], p[2], p[0] == catalog.OperatorPolicy) {
 				t.harms[i] = e.Predicted()
 			}
 		}

@@ -36,7 +36,7 @@ func operatorAndLocator(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
 	if r.Code != 0 || !strings.Contains(r.Stderr, "policy 'look' also has priority 0 and matches queue 'op.") {
 		t.Errorf("a policy that ties: %+v", r)
 	}
-	if n := logged(c, "level=WARN", "equal priority", "[look tie]"); n != 1 {
+	if n := logged(c, "level=WARN", "equal priority", "policy=tie", "policy 'look'"); n != 1 {
 		t.Errorf("two policies that tie were logged %d times", n)
 	}
 	c.Ctl(1, "clear_policy", "tie")

@@ -179,7 +179,10 @@ func (a *adapter) recordLossesAt(ctx context.Context, at time.Time, change strin
 	by, events := senderOf(ctx), 0
 	for _, e := range effects {
 		switch {
-		case e.Kind == info.EffectPassedOver || e.Kind == info.EffectTie:
+		case e.Kind == info.EffectTie:
+			a.cfg.Log.Warn("two policies of equal priority match the same queue; the first by name applies", "vhost", e.VHost,
+				"policy", e.Objects[0].Name, "reason", e.Detail)
+		case e.Kind == info.EffectPassedOver:
 			a.cfg.Log.Warn("policy does not apply to all queues that it matches", "vhost", e.VHost, "policy", e.Objects[0].Name, "reason", e.Detail)
 		case e.Kind.IsLoss() && !a.isRecordedDeletion(e):
 			a.cfg.Log.Warn("change causes a loss", "node", a.cfg.Node, "vhost", e.VHost, "kind", string(e.Kind), "reason", e.String(),

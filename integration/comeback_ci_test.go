@@ -81,7 +81,7 @@ func TestFilesOfTheNextStartAreJudged(t *testing.T) {
 	stopOfFirstCosts(t, c, "would not start again", "nowhere")
 	replaceFile(t, definitions, `{"parameters":[{"vhost":"/","component":"shovel","name":"s",
 		"value":{"src-uri":"amqp://","src-queue":"q","dest-uri":{"typo":"amqp://mover:hunter2@127.0.0.1"}}}]}`, 0o600)
-	stopOfFirstCosts(t, c, "would not start again", "mover:(hidden)@")
+	stopOfFirstCosts(t, c, "would not start again", "amqp://127.0.0.1")
 	replaceFile(t, definitions, sound, 0o600)
 	firstMayStop(t, c)
 	replaceFile(t, file, settings+"cluster_queue_limit = 1\n", 0o600)

@@ -48,8 +48,6 @@ func TestGroupsPage(t *testing.T) {
 	_, err = ch.QueueDeclare("urgent", true, false, false, false, amqp.Table{"x-max-priority": 5})
 	must.Succeed(t, err)
 	e.shell(`rabbitmqctl set_policy urgent '^urgent$' '{"group-by":"routing-key","group-mode":"fair"}' 2>&1`, "group-by has no effect")
-	e.shell(`rabbitmqctl set_policy --priority 2 manual '^orders$' '{"ha-mode":"all","group-by":"routing-key","group-mode":"ordered"}' 2>&1`,
-		"deliver nothing until the backlog has returned")
 	if left := strings.Join(e.unused[groupsPage], ""); left != "" {
 		t.Errorf("no test runs this:\n%s", left)
 	}

@@ -34,7 +34,7 @@ func deadlockAtSignal(n *broker.Node) {
 
 // buildWithDeadlock builds Warren with deadlockSource. The checkout is not changed.
 func buildWithDeadlock(t *testing.T) (binary string) {
-	const place = "a := &adapter{cfg: cfg, n: n}"
+	const place = "a := &adapter{cfg: cfg, n: n, addEvent: rec.Add}"
 	path := repository.Path(t, "ctl", "server", "application.go")
 	source, err := os.ReadFile(path)
 	if err != nil || !strings.Contains(string(source), place) {

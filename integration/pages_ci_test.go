@@ -215,6 +215,7 @@ func TestExamplesOfThePages(t *testing.T) {
 	e.take("troubleshooting.md", 1)                // output
 	e.take("operating/distance.md", 0)             // output
 	e.take("operating/vitals.md", 0, 1, 2)         // output
+	e.take("reference/rules/changes.md", 0, 1)     // output
 	for page, blocks := range e.unused {
 		if left := strings.Join(blocks, ""); left != "" && !slices.Contains(pagesWithOwnTests, page) {
 			t.Errorf("no test runs this of docs/%s:\n%s", page, left)

@@ -282,6 +282,18 @@ func TestCopies(t *testing.T) {
 	})
 }
 
+func TestOrderedGroupsWithAnUnsynchronisedBacklog(t *testing.T) {
+	q, lengths := steps(queueWith("q", nil)), figuresByName{"q": backlog(3)}
+	grouped := func(keys string) []step {
+		return steps(policyFor("p", "^", 0, `"ha-mode":"all","group-by":"routing-key",`+keys))
+	}
+	run(t, map[string]scenario{
+		"manual":    {q, grouped(`"group-mode":"ordered"`), lengths, says("deliver nothing until the backlog has returned", "unsynchronised: ")},
+		"automatic": {q, grouped(`"group-mode":"ordered","ha-sync-mode":"automatic"`), lengths, nil},
+		"fair":      {q, grouped(`"group-mode":"fair"`), lengths, says("unsynchronised: ")},
+	})
+}
+
 func TestAlterations(t *testing.T) {
 	classicOnly := func(keys string) step {
 		return func(t testing.TB, s *state.State) state.Command {

@@ -29,7 +29,9 @@ func (s scene) deletionsAreUndone() {
 	s.sees("doomed is back")
 	s.has("vhosts", "doomed")
 
+	s.open("vhosts") // the list of deletions may still show the first one, until its next refresh
 	mustAPI(s.t, s.c, "DELETE", "vhosts/doomed", "")
+	s.open("deleted")
 	s.clickInRow("doomed", "Destroy")
 	s.run(`document.querySelector('dialog [type=submit]').click()`)
 	s.sees("doomed is destroyed")

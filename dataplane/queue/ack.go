@@ -350,8 +350,11 @@ func compareMissing(a, b missingKey) int {
 // and would deliver the acknowledged messages again. A classic queue with a reserve releases the acknowledgements when a node is throttled,
 // rather than stop its consumers.
 func (p *Process) withholdsAckRelease() bool {
-	throttled := func(n *node) bool { return n.throttled }
-	return p.tooFewInSync && (p.set.Majority || (p.set.Reserve && !slices.ContainsFunc(p.peers, throttled)))
+	if !p.tooFewInSync {
+		return false
+	}
+	waitsForReserve := p.set.Reserve && !slices.ContainsFunc(p.peers, func(n *node) bool { return n.throttled })
+	return p.set.Majority || waitsForReserve
 }
 
 // OpStable implements Events. It releases everything that waited for the removals up to op: the nodes' Acks, finished dead letters, and the

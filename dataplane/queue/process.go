@@ -423,7 +423,15 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 
 // NeedsFlush reports whether an event of the Backing has created work since the last Flush. If so, Flush must be called again.
 func (p *Process) NeedsFlush() bool {
-	return p.err == nil && (len(p.outs) > 0 || (p.mayDeliver() && (p.letters.due() || p.order.due())))
+	switch {
+	case p.err != nil:
+		return false
+	case len(p.outs) > 0:
+		return true
+	case !p.mayDeliver():
+		return false
+	}
+	return p.letters.due() || p.order.due()
 }
 
 // work does the work of one Flush: it releases retries, delivers, serves calls, delivers again if the calls have made that possible, and

@@ -106,14 +106,7 @@ func TestSetBeginsAgainAfterItsQueueHasLostMessages(t *testing.T) {
 			var limit atomic.Int64
 			var lost atomic.Bool
 			limit.Store(2)
-			r.cfg.Queue = func(id backingqueue.ID) (*state.Queue, bool) {
-				q, exists := r.queues.Queue(id)
-				if exists && lost.Load() {
-					q = new(*q)
-					q.LastLossEpoch, q.GivenBack = 10, nil
-				}
-				return q, exists
-			}
+			r.showLossWhen(&lost)
 			measurements := 0
 			r.cfg.Room = func(context.Context, *state.Queue) (*selection.Room, error) {
 				if limit.Load() > 2 {
@@ -198,14 +191,7 @@ func TestOperatorBeginsASetAgainAfterItsQueueHasLostMessages(t *testing.T) {
 		r := newRig(t)
 		id := r.declare("orders")
 		var lost atomic.Bool
-		r.cfg.Queue = func(id backingqueue.ID) (*state.Queue, bool) {
-			q, exists := r.queues.Queue(id)
-			if exists && lost.Load() {
-				q = new(*q)
-				q.LastLossEpoch, q.GivenBack = 10, nil
-			}
-			return q, exists
-		}
+		r.showLossWhen(&lost)
 		r.cfg.Room = func(context.Context, *state.Queue) (*selection.Room, error) {
 			return &selection.Room{Messages: 2 - int64(r.queues.Len(id)), Bytes: 100}, nil
 		}
@@ -220,4 +206,16 @@ func TestOperatorBeginsASetAgainAfterItsQueueHasLostMessages(t *testing.T) {
 			t.Errorf("the queue has got %v, and the result is %+v", got, out)
 		}
 	})
+}
+
+// showLossWhen has every queue's record show a promotion with loss, once lost is set.
+func (r *rig) showLossWhen(lost *atomic.Bool) {
+	r.cfg.Queue = func(id backingqueue.ID) (*state.Queue, bool) {
+		q, exists := r.queues.Queue(id)
+		if exists && lost.Load() {
+			q = new(*q)
+			q.LastLossEpoch, q.GivenBack = 10, nil
+		}
+		return q, exists
+	}
 }

@@ -33,6 +33,9 @@ type CreateOptions struct {
 	VHosts  []string // empty: all
 	Version string   // of the tool
 	Meter
+	// Upload, if not nil, copies the finished backup to another site, also if it is partial. The cluster records a successful backup only
+	// if Upload has succeeded.
+	Upload func(context.Context, *archive.Backup) error
 }
 
 // CreateResult is the result of a backup.
@@ -43,6 +46,8 @@ type CreateResult struct {
 	Written int64
 	// Notes are for the operator.
 	Notes []string
+	// UploadErr is the error of CreateOptions.Upload. The directory has the backup all the same.
+	UploadErr error
 }
 
 // backupJob is the state of one call of Create. It copies the queues' messages in passes until little is left, and then takes the cut, which
@@ -113,13 +118,17 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*CreateResu
 	}
 	c.notes = append(c.notes, c.damageNotes()...)
 	c.notes = append(c.notes, b.Caveats...)
+	var uploadErr error
+	if o.Upload != nil {
+		uploadErr = o.Upload(ctx, b)
+	}
 	leftOut := func(vhost string) bool { return !b.Covers(vhost) }
-	if b.Complete() && !slices.ContainsFunc(cluster.info.VHosts, leftOut) {
+	if b.Complete() && uploadErr == nil && !slices.ContainsFunc(cluster.info.VHosts, leftOut) {
 		if err := c.record(ctx, b); err != nil {
 			c.notes = append(c.notes, fmt.Sprintf("the cluster could not record the time of this backup for its metrics: %v", err))
 		}
 	}
-	return &CreateResult{Backup: b, Copied: c.meter.done, Written: written, Notes: c.notes}, nil
+	return &CreateResult{Backup: b, Copied: c.meter.done, Written: written, Notes: c.notes, UploadErr: uploadErr}, nil
 }
 
 // newCreation begins a manifest with a new ID, and finds the blocks of earlier backups that it may reuse.

@@ -21,6 +21,7 @@ import (
 	"warren/ctl/server/launch"
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/queue/selection"
 )
 
 // This file defines the subcommands of "warren backup" and their flags. Their output is in backup_output.go.
@@ -99,6 +100,7 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 				text("max-rate", "copy at most `BYTES` per second, such as 50MB")),
 			sub("prune", "remove old backups from DIR", (*backupCall).prune,
 				&cli.IntFlag{Name: "keep", Usage: "keep the newest `N` complete backups"},
+				text("keep-for", "also keep the backups that are at most this `AGE` older than the newest, such as 30d"),
 				&cli.BoolFlag{Name: "drop-lost-queues", Usage: "also remove the last backup of a queue that later ones lack"},
 				text("drop-cluster", "remove all backups of the cluster with this `ID`")),
 			sub("restore", "restore a backup into a running cluster", (*backupCall).restore, slices.Concat(ofCluster, []cli.Flag{
@@ -119,19 +121,21 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 // failure gives an error its exit status.
 func (c *backupCall) failure(err error) error {
 	var usage *cliUsageError
-	var selection *backup.SelectionError
+	var unselectable *backup.SelectionError
 	var notEmpty *backup.NotEmptyError
 	var damage *archive.DamageError
 	switch {
 	case err == nil || errors.As(err, &usage):
 		return err
+	case errors.Is(err, archive.ErrURL):
+		return &cliUsageError{err.Error()}
 	case c.cc.Context.Err() != nil && c.cc.Command.Name != "create" && c.cc.Command.Name != "restore":
 		return errorf(exitTempFail, "%s was interrupted; run it again", c.command.name)
 	case c.cc.Context.Err() != nil:
 		return errorf(exitTempFail, "%s was interrupted; the same command goes on where this one was", c.command.name)
 	case errors.Is(err, vfs.ErrLocked), errors.Is(err, context.DeadlineExceeded), admin.CodeOf(err) == admin.CodeTimeout:
 		return errorf(exitTempFail, "%v", err)
-	case errors.As(err, &selection), errors.As(err, &damage), errors.Is(err, archive.ErrFormat), errors.Is(err, archive.ErrNoBackups),
+	case errors.As(err, &unselectable), errors.As(err, &damage), errors.Is(err, archive.ErrFormat), errors.Is(err, archive.ErrNoBackups),
 		errors.Is(err, archive.ErrNotDroppable):
 		return errorf(exitDataErr, "%v", err)
 	case errors.As(err, &notEmpty), errors.Is(err, rehearsal.ErrNoRoom):
@@ -325,8 +329,18 @@ func (c *backupCall) verify(ctx context.Context) error {
 }
 
 func (c *backupCall) prune(context.Context) error {
-	if c.cc.Int("keep") < 1 {
-		return &cliUsageError{"backup prune needs --keep N, with N of 1 or more"}
+	r := archive.Retention{Keep: c.cc.Int("keep"), DropLostQueues: c.cc.Bool("drop-lost-queues"), DropCluster: c.cc.String("drop-cluster")}
+	if c.cc.IsSet("keep-for") {
+		var err error
+		if r.KeepFor, err = selection.ParseAge(c.cc.String("keep-for")); err != nil {
+			return &cliUsageError{fmt.Sprintf("--keep-for: %v", err)}
+		}
+		if !c.cc.IsSet("keep") {
+			r.Keep = 1
+		}
+	}
+	if r.Keep < 1 {
+		return &cliUsageError{"backup prune needs --keep N, with N of 1 or more, or --keep-for AGE"}
 	}
 	if err := c.refuseEmptyFlags("drop-cluster"); err != nil {
 		return err
@@ -336,9 +350,7 @@ func (c *backupCall) prune(context.Context) error {
 		return err
 	}
 	defer dir.Close()
-	p, err := dir.PruneTo(archive.Retention{
-		Keep: c.cc.Int("keep"), DropLostQueues: c.cc.Bool("drop-lost-queues"), DropCluster: c.cc.String("drop-cluster"),
-	})
+	p, err := dir.PruneTo(r)
 	if err != nil {
 		return err
 	}

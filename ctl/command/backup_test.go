@@ -100,6 +100,10 @@ func TestBackupCommandLines(t *testing.T) {
 		{"rehearse @whole --work-dir=", exitUsage, "--work-dir has an empty value"},
 		{"prune @whole --keep 1 --drop-cluster nope", exitDataErr, "nothing was removed"},
 		{"prune @whole", exitUsage, "needs --keep"},
+		{"prune @whole --keep-for 30", exitUsage, "such as 90s, 15m, 12h or 7d"},
+		{"prune @whole --keep-for 30d", exitOK, "Kept 2 backups"},
+		{"create s3://bucket/warren", exitUsage, "warren backup push copies"},
+		{"restore s3://bucket/warren", exitUsage, "warren backup pull brings them back"},
 		{"prune @whole --keep 1", exitOK, "Removed backup " + first},
 		{"verify @whole", exitOK, "No damage in 1 backups and 2 data files"},
 	} {

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -32,6 +33,13 @@ var ErrFormat = errors.New("written in a newer format; use a newer release of wa
 // ErrNoBackups means that a directory holds something else than backups.
 var ErrNoBackups = errors.New("not a directory of backups")
 
+// ErrURL means that a URL was given in the place of a directory.
+var ErrURL = errors.New("is a URL, but this command needs a local directory; " +
+	"warren backup push copies a directory's backups to a bucket, and warren backup pull brings them back")
+
+// IsURL reports whether an argument names a remote place, such as s3://bucket/prefix, and not a directory.
+func IsURL(path string) bool { return strings.Contains(path, "://") }
+
 // Dir is an open directory of backups. Its methods may be called from any goroutine.
 type Dir struct {
 	path  string
@@ -50,6 +58,9 @@ func (d *Dir) Path() string { return d.path }
 
 // Open opens a directory for reading, which may be read-only. It locks out Prune until Close.
 func Open(path string) (*Dir, error) {
+	if IsURL(path) {
+		return nil, fmt.Errorf("%q %w", path, ErrURL)
+	}
 	d := newDirAt(path)
 	if err := d.checkFormat(); err != nil {
 		return nil, err
@@ -69,6 +80,9 @@ func Open(path string) (*Dir, error) {
 
 // OpenForWriting opens a directory for one writer. With create it makes the directory if that is missing or empty.
 func OpenForWriting(path string, create bool) (_ *Dir, err error) {
+	if IsURL(path) {
+		return nil, fmt.Errorf("%q %w", path, ErrURL)
+	}
 	d := newDirAt(path)
 	if create {
 		if err := os.MkdirAll(path, 0o700); err != nil {

@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -21,6 +22,8 @@ import (
 type Retention struct {
 	// Keep is how many complete backups stay, with the partial ones that are newer than the oldest of them.
 	Keep int
+	// KeepFor also keeps the backups that are at most this much older than the newest one. So no backup ages out while none is made.
+	KeepFor time.Duration
 	// DropLostQueues allows removing a backup although it is the last one with the messages of a queue that later ones lack.
 	DropLostQueues bool
 	// DropCluster is the ID of a cluster whose backups are all removed. The directory must also have a backup of another cluster.
@@ -71,7 +74,7 @@ func (d *Dir) PruneTo(r Retention) (p PruneResult, _ error) {
 	if err != nil {
 		return PruneResult{}, fmt.Errorf("nothing was removed: %w", err)
 	}
-	err = d.remove(&p, needed)
+	err = d.removeAndRecord(&p, needed)
 	return p, err
 }
 
@@ -107,6 +110,8 @@ func (d *Dir) remove(p *PruneResult, needed map[string]bool) error {
 // oldest. Its maps are keyed by queue ID.
 type series struct {
 	complete int
+	// newest is when the newest backup of the series was finished.
+	newest time.Time
 	// whole marks the queues that a kept backup has in full, or that have expired. A queue that was declared anew has another ID.
 	whole map[uint64]bool
 	// partly marks the queues of which a kept backup has only some messages.
@@ -202,7 +207,8 @@ func (d *Dir) chooseRemovals(r Retention, p *PruneResult) (needed map[string]boo
 		key := fmt.Sprintf("%s %q", b.Cluster, b.VHosts)
 		if all[key] == nil {
 			all[key] = &series{
-				whole: map[uint64]bool{}, partly: map[uint64]bool{}, lost: map[uint64]uint64{}, later: map[uint64]*Queue{},
+				newest: b.Finished,
+				whole:  map[uint64]bool{}, partly: map[uint64]bool{}, lost: map[uint64]uint64{}, later: map[uint64]*Queue{},
 			}
 		}
 		if !d.shouldKeep(b, all[key], r, p) {
@@ -221,11 +227,12 @@ func (d *Dir) chooseRemovals(r Retention, p *PruneResult) (needed map[string]boo
 }
 
 // shouldKeep reports whether prune keeps b, which is older than the backups that s has seen. b stays if fewer than r.Keep complete backups
-// are newer, or if it is the last one with the messages of some queue. shouldKeep adds b's queues to s, and its findings to p.
+// are newer, if it is within r.KeepFor, or if it is the last one with the messages of some queue.
+// shouldKeep adds b's queues to s, and its findings to p.
 func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *PruneResult) bool {
 	d.AdoptStamps(b) // take over the checks that the manifest records, so that unchanged files are not read
 	defer s.applyExpired(b)
-	recent := s.complete < r.Keep
+	recent := s.complete < r.Keep || (r.KeepFor > 0 && s.newest.Sub(b.Finished) <= r.KeepFor)
 	missingNames := b.missingNames()
 	regressed := d.FindEarlierAhead(b, nil)
 	var damage error

@@ -30,7 +30,7 @@ const ClockTolerance = time.Minute
 
 // ParseMoment reads an age such as 15m, or a time in the format of RFC 3339. With isEnd, a time includes the rest of its last second.
 func ParseMoment(text string, isEnd bool) (Moment, error) {
-	if age, err := parseAge(text); err == nil {
+	if age, err := ParseAge(text); err == nil {
 		return Moment{Age: age}, nil
 	}
 	t, err := time.Parse(time.RFC3339, text)

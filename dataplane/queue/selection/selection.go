@@ -128,7 +128,7 @@ func (s *Selection) Set(name, value string) error {
 		s.Decoded = name == "text"
 		return setOnce(&s.Body, value, nil)
 	case "older_than", "newer_than":
-		age, err := parseAge(value)
+		age, err := ParseAge(value)
 		return setOnce(map[string]*time.Duration{"older_than": &s.OlderThan, "newer_than": &s.NewerThan}[name], age, err)
 	case "limit":
 		n, err := parsePositive(value)
@@ -228,8 +228,8 @@ func parsePositive(text string) (int, error) {
 	return 0, fmt.Errorf("it must be a whole number above 0, not %.80q", text)
 }
 
-// parseAge reads a duration that may begin with a number of days, such as 7d12h.
-func parseAge(text string) (time.Duration, error) {
+// ParseAge reads a duration that may begin with a number of days, such as 7d12h.
+func ParseAge(text string) (time.Duration, error) {
 	days, rest, hasDays := strings.Cut(text, "d")
 	if !hasDays {
 		days, rest = "0", text

@@ -9,7 +9,6 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/mirror/snapshot"
 )
 
 // cutComparison compares the standby's last complete cut (a consistent backup of the primary) with a newer, partial one that lacks queues.
@@ -44,21 +43,18 @@ func compareCuts(dir *archive.Dir, r *Record) (v cutComparison, _ error) {
 
 // onlyIn counts the messages of one backup that another lacks.
 func onlyIn(b, other *archive.Backup) (byQueue map[archive.Name]uint64, all uint64) {
-	// A message is identified by its queue, its position, and the epoch that assigned the position.
-	type term struct{ queue, epoch uint64 }
-	has := map[term]snapshot.Set{}
-	for _, q := range other.Queues {
-		for _, block := range q.Blocks { // blocks are in ascending order, so the set stays sorted
-			has[term{q.ID, block.Epoch}] = append(has[term{q.ID, block.Epoch}], block.Positions...)
-		}
+	byID := map[uint64]*archive.Queue{}
+	for i := range other.Queues {
+		byID[other.Queues[i].ID] = &other.Queues[i]
 	}
 	byQueue = map[archive.Name]uint64{}
 	for _, q := range b.Queues {
-		for _, block := range q.Blocks {
-			n := block.Positions.Count() - block.Positions.Intersect(has[term{q.ID, block.Epoch}]).Count()
-			byQueue[q.Name] += n
-			all += n
+		n := q.Messages()
+		if same := byID[q.ID]; same != nil {
+			n -= q.SharedWith(same)
 		}
+		byQueue[q.Name] += n
+		all += n
 	}
 	return byQueue, all
 }

@@ -105,6 +105,8 @@ func (f *file) count(n *note) *share {
 	return sh
 }
 
+func everyShare(shareID, *share) bool { return true }
+
 // dropShares takes the chosen shares out of a file.
 func (f *file) dropShares(chosen func(shareID, *share) bool) {
 	maps.DeleteFunc(f.shares, chosen)
@@ -302,8 +304,16 @@ func (s *Shelf) GiveUp(bytes int64) (freed int64) {
 }
 
 // deleteFile deletes what is left of a file that has been taken out of s.files. The caller holds s.work.
+//
+// The notes of messages that were given up stand for their gap until STATE has the gap. If STATE cannot be written, as on a full disk, only
+// the messages are deleted, and the file is listed as lost, so that deleteLost tries again.
 func (s *Shelf) deleteFile(f *file, hurry bool) error {
-	err := vfs.RemoveIfExists(s.o.FS, f.notes.path)
+	err := s.saveIfChanged()
+	if err == nil {
+		err = vfs.RemoveIfExists(s.o.FS, f.notes.path)
+	} else {
+		s.listAsLost(f)
+	}
 	if !f.isShelved() {
 		return err
 	}
@@ -313,4 +323,14 @@ func (s *Shelf) deleteFile(f *file, hurry bool) error {
 	s.mu.Unlock()
 	// Notes without their messages would become a gap after a crash, so the notes go first.
 	return errors.Join(err, s.o.FS.SyncDir(s.o.Dir), s.o.Discard(s.pathOf(f.key, f.suffix), size, hurry))
+}
+
+// listAsLost puts a file back into s.files, unless a new note has listed its key again. The caller holds s.work.
+func (s *Shelf) listAsLost(f *file) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.files[f.key] == nil {
+		s.files[f.key], f.lost, f.pending = f, true, nil
+		f.dropShares(everyShare)
+	}
 }

@@ -123,7 +123,12 @@ func (s *Shelf) writeNotes() error {
 	s.mu.Lock()
 	due := map[*file]int{}
 	for _, f := range s.files {
-		if len(f.pending) == 0 || f.lost {
+		if len(f.pending) == 0 {
+			continue
+		}
+		if f.lost { // The notes will never be written, so their gap must be in STATE before the log ahead is cleared.
+			s.giveUpShares(f, everyShare)
+			f.pending = nil
 			continue
 		}
 		due[f] = len(f.pending)

@@ -168,19 +168,15 @@ func (s *Shelf) deleteLost() error {
 	s.mu.Lock()
 	lost := s.filesWhere(func(f *file) bool { return f.lost && !f.shelving })
 	s.mu.Unlock()
-	if len(lost) == 0 {
-		return nil
-	}
 	for _, f := range lost {
 		f.failedReads = mostFailedReads // the notes are about to go, so a failed read must become a gap now
 		_ = s.load(f)
 		s.mu.Lock()
-		s.giveUpShares(f, func(shareID) bool { return true })
+		s.giveUpShares(f, everyShare)
 		s.unlist(f)
 		s.mu.Unlock()
 	}
-	// Until the gaps are durable, the notes stand for them. On a full disk the space matters more.
-	err := s.saveIfChanged()
+	var err error
 	for _, f := range lost {
 		err = errors.Join(err, s.deleteFile(f, true))
 	}
@@ -196,13 +192,13 @@ func (s *Shelf) unlist(f *file) {
 }
 
 // giveUpShares turns the chosen shares of a file into gaps. The caller holds s.work and s.mu.
-func (s *Shelf) giveUpShares(f *file, chosen func(shareID) bool) {
+func (s *Shelf) giveUpShares(f *file, chosen func(shareID, *share) bool) {
 	before := f.wanted.bytes
 	f.dropShares(func(id shareID, sh *share) bool {
-		if chosen(id) && sh.when.Until >= s.oldest {
+		if chosen(id, sh) && sh.when.Until >= s.oldest {
 			s.addQueueGap(id, sh)
 		}
-		return chosen(id)
+		return chosen(id, sh)
 	})
 	s.givenUpSinceEntry += before - f.wanted.bytes
 	if s.givenUpSinceEntry > 0 && !s.off && s.now.Sub(s.shortageLoggedAt) >= shortageLogMillis {
@@ -301,7 +297,7 @@ func (s *Shelf) evict(files []*file, bytes int64) bool {
 			break
 		}
 		bytes -= f.shares[victim].bytes
-		s.giveUpShares(f, func(id shareID) bool { return id == victim })
+		s.giveUpShares(f, func(id shareID, _ *share) bool { return id == victim })
 		if s.gathering == f { // so that the file can be sieved, and the queue's later messages begin a new share
 			s.gathering = nil
 		}

@@ -435,3 +435,40 @@ func TestReplayThatNeedsSpaceTakesItFromWhatItHasReplayed(t *testing.T) {
 		}
 	})
 }
+
+func TestMessagesThatWereGivenUpAreUnknownAfterACrash(t *testing.T) {
+	for name, c := range map[string]struct {
+		diskBytes  int64
+		stateFails bool
+	}{
+		"beyond their share of the disk": {diskBytes: 20 << 20},
+		"on a full disk":                 {diskBytes: 14 << 20, stateFails: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withShelf(t, 60<<20, func(r *shelfRig) {
+				r.publish(600, 1)
+				r.remove(1, backingqueue.Rejected)
+				at := evenNow()
+				r.traffic(4)
+				time.Sleep(3*time.Minute + time.Second) // the log ahead forgets the removal, and STATE has just been written
+				r.wantFound("with room", 1, 1, 600)
+				r.fs.Fault(func(op memfs.Op) error {
+					if c.stateFails && op.Kind == memfs.OpWrite && strings.Contains(op.Path, "STATE") {
+						return unix.ENOSPC
+					}
+					return nil
+				})
+				r.fs.Limit(c.diskBytes)
+				r.free()
+				time.Sleep(time.Second)
+				if kept := r.s.Removed().Bytes(); kept > 2<<20 {
+					t.Fatalf("%d bytes are kept on a disk that has no room for them", kept)
+				}
+				r.powerFailure(1)
+				if r.queue(1); r.knows(1, backingqueue.Rejected, at) {
+					t.Errorf("the node vouches for 600 messages, and has %d", len(r.found(1, backingqueue.AnyCause)))
+				}
+			})
+		})
+	}
+}

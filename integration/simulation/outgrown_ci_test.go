@@ -55,7 +55,7 @@ func TestStagedDiskFromBeforeTheClusterGrewLosesNothing(t *testing.T) {
 		c.roles()
 		must(t, setPolicy(first, mirrored))
 		first.seesInSync(2)
-		time.Sleep(10 * time.Second) // of virtual time, in which the new members get their votes
+		c.awaitVoters(func() *Node { return second })
 		first.Kill()
 		second.seesInSync(1)
 		second.store("in the cluster")
@@ -67,6 +67,7 @@ func TestStagedDiskFromBeforeTheClusterGrewLosesNothing(t *testing.T) {
 		mend()
 		second.seesInSync(2)
 		first.store("together")
+		c.awaitVoters(func() *Node { return second })
 		second.Kill() // so that another copy has to deliver
 		first.seesInSync(1)
 		diagnosis, err := answer(first, time.Minute, admin.Examine, admin.Scope{})

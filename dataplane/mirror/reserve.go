@@ -7,6 +7,9 @@ import (
 // IsIntact reports whether this copy has everything that it ever stored and was not told to remove.
 func (r *Replica) IsIntact() bool { return r.copyState.IsTrusted() && len(r.q.Lost()) == 0 }
 
+// LastEpoch returns the last epoch that this copy has stored.
+func (r *Replica) LastEpoch() uint64 { return r.meta.lastEpoch() }
+
 // AcceptReserve prepares a reserve copy to continue a queue that is down (recovery.md, The reserve). When a reserve copy left, the queue
 // had too few other copies to go on confirming, so the copy holds every confirmed message. That stays true if the copy has since rejoined,
 // and the queue went down before the copy's synchronisation had ended. The messages that it lacks are unconfirmed, so their repeats are

@@ -156,6 +156,9 @@ type MirrorUnsynchronised struct {
 	// the last member that vouches for a queue that is down. Other members of such a queue that report with UnlessLast are recorded in
 	// Queue.Torn.
 	UnlessLast bool `msgpack:"l,omitempty"`
+	// BeforeLastLoss (FeatureRelease9) means that the copy's disk has lost nothing, and has not stored Queue.LastLossEpoch. From the master
+	// of a queue that is down, that proves that its promotion was not used; see LossyPromotion.UnusedUntil.
+	BeforeLastLoss bool `msgpack:"b,omitempty"`
 }
 
 // RecoverQueue revives a queue that is down from the disk of a member in LastSynchronised whose node is up again. That member becomes

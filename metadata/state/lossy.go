@@ -22,6 +22,9 @@ type LossyPromotion struct {
 	EarlierGapEpoch  uint64 `msgpack:"g,omitempty"`
 	// Followed says that the promoted copy has reported that it was following.
 	Followed bool `msgpack:"f,omitempty"`
+	// UnusedUntil is the queue's epoch at the promoted copy's report that it has never stored its own, and so has confirmed nothing. The
+	// Predecessor then still has all that the queue lacks, and stays the Predecessor if a promotion with loss follows that epoch.
+	UnusedUntil uint64 `msgpack:"u,omitempty"`
 }
 
 // PromotionUndo (FeatureRelease9) has the parts of a queue's record that a promotion with loss has replaced. Immutable.
@@ -74,11 +77,23 @@ func (q *Queue) MayWithdrawPromotion() bool {
 // promoteWithLoss makes an unsynchronised member master. The other members may have confirmed messages that it lacks, and become holders.
 func (s *State) promoteWithLoss(q *Queue, node string) {
 	if s.FeatureEnabled(FeatureRelease9) {
-		q.LossyPromotion = &LossyPromotion{Predecessor: q.Master, EarlierLossEpoch: q.LastLossEpoch, EarlierGapEpoch: q.LastGapEpoch()}
+		promotion := &LossyPromotion{Predecessor: q.Master, EarlierLossEpoch: q.LastLossEpoch, EarlierGapEpoch: q.LastGapEpoch()}
+		if earlier := q.LossyPromotion; earlier != nil && earlier.UnusedUntil == q.Epoch {
+			promotion.Predecessor, promotion.EarlierLossEpoch = earlier.Predecessor, earlier.EarlierLossEpoch
+		}
+		q.LossyPromotion = promotion
 		q.GiveBackNode = nil // so that giveBack refuses a note about messages that the old master has confirmed
 	}
 	q.promote(node, true)
 	s.noteHolders(q)
+}
+
+// noteUnusedPromotion sets LossyPromotion.UnusedUntil if a report about a queue that is down proves it.
+func (q *Queue) noteUnusedPromotion(c *MirrorUnsynchronised) {
+	if c.BeforeLastLoss && c.Node == q.Master && q.LossyPromotion != nil {
+		q.LossyPromotion = new(*q.LossyPromotion)
+		q.LossyPromotion.UnusedUntil = q.Epoch
+	}
 }
 
 // allowWithdrawal keeps what is needed to take back a promotion with loss that has just followed the failure of a master. was is the

@@ -170,3 +170,18 @@ func TestNoteOfReturnedMessagesDoesNotOutliveALoss(t *testing.T) {
 		t.Errorf("after a loss, %v count as returned", got)
 	}
 }
+
+// Node b has answered that it was following, and has died. Only if it had not stored its epoch does node a still have all that is missing.
+func TestUnusedPromotionLeavesItsPredecessorToTheNext(t *testing.T) {
+	for unused, want := range map[bool]LossyPromotion{true: {Predecessor: "a"}, false: {Predecessor: "b", EarlierLossEpoch: 2}} {
+		m, id := afterLoss(t)
+		m.ok(&ReportFollowing{Queue: id, Epoch: 2, Node: "b", Incarnation: 1, Following: true})
+		m.down(ReasonFailure, "b")
+		m.up8("b", 2)
+		b, _ := m.queue(id).Member("b")
+		m.ok(&MirrorUnsynchronised{Queue: id, Node: "b", Incarnation: 2, JoinIndex: b.JoinIndex, Written: true, BeforeLastLoss: unused})
+		if q := m.queue(id); q.LastLossEpoch != 3 || *q.LossyPromotion != want {
+			t.Errorf("%s has %+v, want %+v", show(q), q.LossyPromotion, want)
+		}
+	}
+}

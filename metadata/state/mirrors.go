@@ -94,6 +94,7 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 	case q.Status == QueueDown:
 		// A torn copy is one that vouched and could continue as the last copy. One torn copy vouches again if no other member does.
 		q.noteTorn(c)
+		q.noteUnusedPromotion(c)
 		if c.Written { // this copy has messages, so the copies that were never written are incomplete
 			damaged = append(damaged, q.noteWritten()...)
 		}

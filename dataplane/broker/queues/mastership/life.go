@@ -10,12 +10,13 @@ import (
 
 // Disk is what an open copy knows of its own store.
 type Disk struct {
-	Found           bool // The store had something of the queue.
-	Unwritten       bool // The store had nothing of the queue, and shows no sign of a loss.
-	HasMessages     bool // The store has messages, and is not outdated.
-	Intact          bool // The copy has lost nothing.
-	Synchronised    bool // The copy had all of its master's messages.
-	OnlyKnownLosses bool // The copy was synchronised, and can name each message that it has lost since.
+	Found           bool   // The store had something of the queue.
+	Unwritten       bool   // The store had nothing of the queue, and shows no sign of a loss.
+	HasMessages     bool   // The store has messages, and is not outdated.
+	Intact          bool   // The copy has lost nothing.
+	Synchronised    bool   // The copy had all of its master's messages.
+	OnlyKnownLosses bool   // The copy was synchronised, and can name each message that it has lost since.
+	LastEpoch       uint64 // The copy has stored no later epoch.
 }
 
 // EntryStep is what a joining copy does next.
@@ -73,6 +74,7 @@ func enterQueueThatIsDown(q *state.Queue, self string, d Disk) Entry {
 	report.Unwritten = awaitsOthers && !q.Written    // The copy goes on vouching, but ranks behind the others.
 	report.Written = d.HasMessages                   // This proves that every unwritten copy is incomplete.
 	report.UnlessLast = d.Found && d.OnlyKnownLosses // If no other copy vouches, this one continues without the lost messages.
+	report.BeforeLastLoss = d.Found && d.Intact && d.LastEpoch < q.LastLossEpoch
 	return Entry{ReportDamage, report}
 }
 

@@ -20,7 +20,7 @@ func everyDisk(f func(d Disk, facts map[string]bool)) {
 			facts[name], facts["!"+name] = bits>>i&1 == 1, bits>>i&1 == 0
 		}
 		if !facts["found"] || !facts["unwritten"] {
-			f(Disk{facts["found"], facts["unwritten"], facts["messages"], facts["intact"], facts["synchronised"], facts["known-losses"]}, facts)
+			f(Disk{facts["found"], facts["unwritten"], facts["messages"], facts["intact"], facts["synchronised"], facts["known-losses"], 1}, facts)
 		}
 	}
 }
@@ -205,6 +205,23 @@ func TestDepart(t *testing.T) {
 			if got.AskReadmission != (c.readmit && keepsHolders) || quarantine != c.quarantine {
 				t.Errorf("%+v, holders are kept: %t: readmission %t, quarantine %q", c, keepsHolders, got.AskReadmission, quarantine)
 			}
+		}
+	}
+}
+
+func TestOnlyAnIntactCopyReportsThatItIsFromBeforeTheLastLoss(t *testing.T) {
+	q := &state.Queue{
+		Status: state.QueueDown, Master: "b", Epoch: 2, LastLossEpoch: 2, LastSynchronised: []state.NodeIncarnation{{Node: "b", Incarnation: 1}},
+		Members: []state.Member{{Node: "b", Incarnation: 2, State: state.MemberJoining}},
+	}
+	for disk, want := range map[Disk]bool{
+		{Found: true, Intact: true, LastEpoch: 1}: true,
+		{Found: true, Intact: true, LastEpoch: 2}: false,
+		{Found: true, LastEpoch: 1}:               false,
+		{Intact: true}:                            false,
+	} {
+		if got := Enter(q, "b", disk).Report.BeforeLastLoss; got != want {
+			t.Errorf("with %+v, BeforeLastLoss is %v", disk, got)
 		}
 	}
 }

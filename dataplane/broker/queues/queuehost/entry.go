@@ -46,6 +46,7 @@ func (c *queueCopy) disk() mastership.Disk {
 	return mastership.Disk{
 		Found: c.found, Unwritten: c.unwritten, HasMessages: c.store.Stats().Messages > 0 && !c.outdated(),
 		Intact: c.replica.IsIntact(), Synchronised: c.replica.Synchronised(), OnlyKnownLosses: c.replica.HasOnlyKnownLosses(),
+		LastEpoch: c.replica.LastEpoch(),
 	}
 }
 

@@ -23,6 +23,21 @@ func (r *Replica) decideKeeping(cause backingqueue.Cause) kept {
 	return kept{cause, r.cfg.Calendar.Now()}
 }
 
+// PurgedAt returns the time of the last purge or deletion of selected messages that this copy has seen since it was opened, or 0. A mirror
+// learns the time only if the queue keeps its removed messages.
+func (r *Replica) PurgedAt() clock.Even { return r.purgedAt }
+
+// datePurge raises PurgedAt if the removal is a purge or a deletion of selected messages.
+func (r *Replica) datePurge(cause backingqueue.Cause, k kept) {
+	if !backingqueue.ByOperator.Has(cause) || r.cfg.Calendar == nil {
+		return
+	}
+	if k.cause == 0 {
+		k.at = r.cfg.Calendar.Now()
+	}
+	r.purgedAt = max(r.purgedAt, k.at)
+}
+
 // removeFromStore removes the messages in the ranges from the store.
 func (r *Replica) removeFromStore(rs []backingqueue.Range, k kept) (backingqueue.LSN, error) {
 	if k.cause == 0 {

@@ -475,6 +475,7 @@ func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason, cause back
 		return 0, err
 	}
 	k := r.decideKeeping(cause)
+	r.datePurge(cause, k)
 	if err := r.removeMissing(op, rs, reason, k); err != nil {
 		return 0, err
 	}

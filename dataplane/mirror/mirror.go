@@ -182,6 +182,7 @@ func (r *Replica) applyRemove(p *op) (durabilityNeed, error) {
 	if err != nil {
 		return needNothing, err
 	}
+	r.datePurge(p.kept.cause, p.kept)
 	r.returns.forget(p.ranges)
 	if r.incoming != nil {
 		r.addBelowBaseline(r.incoming.removed, p.ranges)

@@ -9,6 +9,7 @@ import (
 	"warren/dataplane/mirror/internal/standing"
 	"warren/dataplane/queue"
 	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 	"warren/metadata/state"
 )
 
@@ -55,6 +56,8 @@ type Replica struct {
 	unsyncProposed       bool   // MirrorUnsynchronised is proposed and not committed
 	masterActingProposed bool   // MasterActing is proposed and not committed
 	followingReported    bool   // ReportFollowing is proposed for this epoch
+
+	purgedAt clock.Even // see PurgedAt
 
 	arrivals      arrivals
 	backlog       unwrittenBacklog

@@ -164,6 +164,8 @@ func (s *State) executeTopology(index uint64, cmd Command) Result {
 		return s.undeleteVhost(index, c)
 	case *ForgetDeleted:
 		return s.forgetDeleted(c)
+	case *DatePurge:
+		return s.datePurge(c)
 	case *ForgetRemoved:
 		return s.forgetRemoved(c)
 	case *DescribeDeletion:

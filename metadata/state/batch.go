@@ -64,6 +64,8 @@ func BatchQueue(cmd Command) (id uint64, ok bool) {
 		return c.Queue, true
 	case *ReportFollowing:
 		return c.Queue, true
+	case *DatePurge:
+		return c.Queue, true
 	case *NotePurge:
 		return c.Queue, true
 	}

@@ -61,6 +61,7 @@ var laterCommands = map[string]string{
 	"*state.ReleaseHolder":    "commands-warren_0_9.txt",
 	"*state.DescribeDeletion": "commands-warren_0_9.txt",
 	"*state.ForgetRemoved":    "commands-warren_0_9.txt",
+	"*state.DatePurge":        "commands-warren_0_9.txt",
 	"*state.RaiseFloor":       "commands-floor.txt",
 	"*state.BeginEra":         "commands-warren_0_6.txt",
 	"*state.DismissReserve":   "commands-warren_0_6.txt",

@@ -45,7 +45,7 @@ func lifecycleCommands() []Command {
 		&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}, &MarkDeparting{}, &CountLateEnd{}, &ClaimSalvage{},
 		&AddStandIn{}, &ReadmitCopy{}, &NotePurge{}, &GiveBack{}, &RaiseFloor{}, &AlterQueue{},
 		&ForgetDeleted{}, &DropKeptCopies{}, &UndeleteQueue{}, &UndeleteVhost{}, &ReportFollowing{}, &ReleaseHolder{},
-		&DescribeDeletion{}, &ForgetRemoved{},
+		&DescribeDeletion{}, &ForgetRemoved{}, &DatePurge{},
 	}
 }
 

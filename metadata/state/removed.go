@@ -11,8 +11,9 @@ import (
 // This file says which removed messages a queue keeps, and holds the orders to forget them (docs/design/removed-messages.md, Erasure).
 
 const (
-	// numForgetRemoved is the number of the command; see command.go.
+	// numForgetRemoved and numDatePurge are the numbers of the commands; see command.go.
 	numForgetRemoved = 270
+	numDatePurge     = 271
 	// MaxErasures is how many orders to forget the cluster remembers. Beyond it, the oldest order no longer reaches a node that is away.
 	MaxErasures = 100_000
 )
@@ -32,6 +33,23 @@ func (q *Queue) KeepsRemoved() string {
 		return value
 	}
 	return policy.KeepUnconsumed
+}
+
+// DatePurge (FeatureRelease9) raises a queue's PurgedAt. The master proposes it after a purge, and does not wait for the result.
+type DatePurge struct {
+	Queue uint64     `msgpack:"q"`
+	At    clock.Even `msgpack:"t"`
+}
+
+func (*DatePurge) number() uint16 { return numDatePurge }
+
+func (s *State) datePurge(c *DatePurge) Result {
+	q, r, ok := s.cloneQueueByID(c.Queue)
+	if ok && c.At > q.PurgedAt {
+		q.PurgedAt = c.At
+		s.putQueue(q)
+	}
+	return r
 }
 
 // ErasureScope selects queues of a virtual host: the one with the ID Queue, and all that have had the Name. With neither, it selects all.

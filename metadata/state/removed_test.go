@@ -78,3 +78,16 @@ func TestOrdersToForgetAreBounded(t *testing.T) {
 		t.Errorf("%d orders are kept, from the time %d on", len(all), all[0].Until)
 	}
 }
+
+func TestTheTimeOfTheLastPurgeOnlyGrows(t *testing.T) {
+	m := newMachine8(t, "a")
+	id := m.declare("q", "a").ID
+	m.ok(&DatePurge{Queue: id, At: 200})
+	m.ok(&DatePurge{Queue: id, At: 100})
+	if got := m.queue(id).PurgedAt; got != 200 {
+		t.Errorf("the last purge was at %d, want 200", got)
+	}
+	if flag := FeatureOf(&DatePurge{}); flag != FeatureRelease9 {
+		t.Errorf("the command needs the flag %q", flag)
+	}
+}

@@ -319,6 +319,9 @@ type Queue struct {
 	PendingAutoSyncMirrors int `msgpack:"vac,omitempty"`
 	// Purge (FeatureRelease8) is the last purge that an absent copy may have missed.
 	Purge *Purge `msgpack:"pg,omitempty"`
+	// PurgedAt (FeatureRelease9) is the time of the last purge or deletion of selected messages. Backups compare it to tell such a removal
+	// from consumption.
+	PurgedAt clock.Even `msgpack:"pga,omitempty"`
 	// Fallbacks (FeatureRelease6) lists the unsynchronised mirrors, oldest first, whose promotion is deferred because a complete copy is
 	// about to return.
 	Fallbacks []string `msgpack:"fall,omitempty"`

@@ -26,6 +26,13 @@ type Survey struct {
 	Lost        uint64        `msgpack:"lost"`  // how many messages the queue has ever lost; see mirror.Replica.TotalLost
 	// Losses distinguish a message that was lost between two surveys from one that was consumed.
 	Losses *Losses `msgpack:"losses,omitempty"`
+	// PurgedAt is mirror.Replica.PurgedAt. The queue's record in the metadata gets that time only a moment after the purge.
+	PurgedAt clock.Even `msgpack:"purged_at,omitempty"`
+}
+
+// HasRegained reports whether the queue has lost messages, and lacks none of them any more.
+func (s *Survey) HasRegained() bool {
+	return s.Lost > 0 && s.Losses != nil && s.Losses.Count == 0 && !s.Losses.More
 }
 
 // Losses are the messages that a queue has lost in its life, and has not got back from another copy.
@@ -162,6 +169,7 @@ func TakeSurvey(r *mirror.Replica) (Survey, error) {
 	}
 	stats := q.Stats()
 	s := Survey{Epochs: EpochsOf(r), Next: max(stats.NextSeq, 1), Bytes: stats.Bytes, Lost: r.TotalLost(), Losses: LossesOf(r)}
+	s.PurgedAt = r.PurgedAt()
 	s.Held, s.Redelivered = index.Positions()
 	r.Attempts(func(position uint64, count int, due clock.Even) {
 		s.Counts = append(s.Counts, [2]uint64{position, uint64(count)})

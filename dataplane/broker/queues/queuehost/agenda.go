@@ -28,6 +28,7 @@ const (
 	taskStandIn                     // get a stand-in for a mirror that is away
 	taskDismissReserve              // end the queue's reserve
 	taskNotePurge                   // record a purge for the copies that are away
+	taskDatePurge                   // record the time of a purge for backups
 	taskRecordConsumer              // record that an auto-delete queue has had a consumer
 	taskSyncTick                    // run the timeouts of the synchronisations
 	taskWriteBacklog                // write more of the messages that an altered queue has in memory

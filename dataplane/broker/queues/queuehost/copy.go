@@ -308,6 +308,7 @@ func (c *queueCopy) EndBatch() {
 	if c.process.PurgeStored() {
 		c.dismissReserve()
 	}
+	c.datePurge()
 	c.stall.endBatch()
 	if c.replica.Role() == mirror.Master && !held {
 		c.host.expired.add(c)

@@ -2,6 +2,7 @@ package queuehost
 
 import (
 	"errors"
+	"time"
 
 	"warren/metadata/state"
 )
@@ -34,5 +35,23 @@ func (c *queueCopy) notePurge(number uint64, cmd *state.NotePurge) {
 			c.log.Warn("could not record a purge for the copies that are away; trying again", "error", err)
 		}
 		return true
+	})
+}
+
+// datePurgePause is the least time between two proposals of DatePurge for one queue, so that frequent purges do not load the metadata.
+const datePurgePause = time.Second
+
+// datePurge has the time of the master's last purge noted in the queue's record, where backups find it after a failover or a restart
+// (docs/design/backup.md, Retention). The end of each batch calls it, so a failed proposal is repeated.
+func (c *queueCopy) datePurge() {
+	at := c.replica.PurgedAt()
+	if at <= c.q.PurgedAt || c.pending(taskDatePurge) {
+		return
+	}
+	if !c.isActingMaster() || !c.q.CanBeUndeleted() || !c.host.featureEnabled(state.FeatureRelease9) {
+		return
+	}
+	c.propose(taskDatePurge, &state.DatePurge{Queue: c.q.ID, At: at}, func(error) {
+		c.after(taskDatePurge, datePurgePause, onlyWake)
 	})
 }

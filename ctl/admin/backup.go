@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"time"
+
 	"warren/dataplane/broker/queues/contents"
 	"warren/dataplane/mirror/snapshot"
 	"warren/metadata/base/clock"
@@ -17,6 +19,9 @@ const (
 	BackupQueues List[None, BackupQueue] = "backup_queues"
 	// BackupExpired lists the IDs of the durable queues that have most recently expired by their own rule, such as x-expires.
 	BackupExpired Query[None, []uint64] = "backup_expired"
+	// BackupFates says of each of the given queues whether it was deleted or erased, as up to date as BackupCluster. It leaves out the
+	// queues about which there is nothing to say.
+	BackupFates List[BackupFatesRequest, QueueFate] = "backup_fates"
 	// BackupObjects lists the applications' definitions in the order of a restore, as up to date as BackupCluster.
 	BackupObjects List[None, BackupObject] = "backup_objects"
 	// BackupDefine creates objects of a backup in one change. What the cluster refuses is left out, and is in the report.
@@ -87,6 +92,9 @@ type BackupClusterInfo struct {
 	Version          string `msgpack:"version"`
 	LoadsDefinitions bool   `msgpack:"loads_definitions"`
 	StaticShovels    int    `msgpack:"static_shovels"`
+	// KeepDeleted is warren.keep_deleted in the configuration of Node. It is nil until the feature flag warren_0_9 is enabled, because the
+	// cluster cannot report purges and deletions before.
+	KeepDeleted *time.Duration `msgpack:"keep_deleted,omitempty"`
 	// Predecessors is the value of PredecessorsParameter.
 	Predecessors []string `msgpack:"predecessors"`
 	// Defaults is BackupDefaults of a cluster that is not in use yet, and otherwise empty.
@@ -194,12 +202,42 @@ type BackupQueue struct {
 	// cluster starts from old disks. LossEpoch is the epoch that began with the last promotion that cost messages, or 0.
 	Term      string `msgpack:"term"`
 	LossEpoch uint64 `msgpack:"loss_epoch"`
+	// PurgedAt is the time of the queue's last purge or deletion of selected messages, or 0.
+	PurgedAt clock.Even `msgpack:"purged_at,omitempty"`
 	// Master and Mirrors are the copies that hold all present messages. Behind counts the other copies that are up or joining.
 	Master  BackupCopy   `msgpack:"master"`
 	Mirrors []BackupCopy `msgpack:"mirrors"`
 	Behind  int          `msgpack:"behind"`
 	// Sources are the places from which messages may return to the queue. It is nil if there are none.
 	Sources *contents.Sources `msgpack:"sources,omitempty"`
+}
+
+// BackupFatesRequest are the arguments of BackupFates.
+type BackupFatesRequest struct {
+	Queues []BackedUpQueue `msgpack:"queues"`
+}
+
+// BackedUpQueue names a queue of an earlier backup, which may no longer exist.
+type BackedUpQueue struct {
+	ID    uint64 `msgpack:"id"`
+	VHost string `msgpack:"vhost"`
+	Name  string `msgpack:"name"`
+}
+
+// QueueFate is what has become of a queue of an earlier backup. The manifests of backups store it.
+type QueueFate struct {
+	ID uint64 `json:"id" msgpack:"id"`
+	// Destroyed means that the queue was deleted for good.
+	Destroyed bool `json:"destroyed,omitempty" msgpack:"destroyed,omitempty"`
+	// ErasedUntil is the time up to which an operator has erased the messages that the queue had removed.
+	ErasedUntil clock.Even `json:"erased_until,omitempty" msgpack:"erased_until,omitempty"`
+	// Lost means that the queue is gone although nobody has deleted it, for instance because the cluster was started from older disks.
+	Lost bool `json:"lost,omitempty" msgpack:"lost,omitempty"`
+	// DeletedAt is set while the cluster keeps the deleted queue for an undeletion. The other fields describe the queue at that time.
+	DeletedAt clock.Even `json:"deleted_at,omitempty" msgpack:"deleted_at,omitempty"`
+	Empty     bool       `json:"empty,omitempty" msgpack:"empty,omitempty"`
+	PurgedAt  clock.Even `json:"purged_at,omitempty" msgpack:"purged_at,omitempty"`
+	LossEpoch uint64     `json:"loss_epoch,omitempty" msgpack:"loss_epoch,omitempty"`
 }
 
 // BackupCopy identifies one copy of a queue: its node, and the metadata index at which it joined.

@@ -107,7 +107,7 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*CreateResu
 		return nil, err
 	}
 	c.describe(b)
-	if err := c.noteExpired(ctx, b); err != nil {
+	if err := c.noteFates(ctx, b); err != nil {
 		return nil, err
 	}
 	if err := c.writer.Recheck(b); err != nil {
@@ -136,6 +136,9 @@ func newCreation(cluster *cluster, dir *archive.Dir, o CreateOptions) (c *backup
 	b = &archive.Backup{
 		Version: o.Version, Cluster: cluster.info.ID, ClusterName: cluster.info.Name, VHosts: o.VHosts,
 		Predecessors: cluster.info.Predecessors, DefaultType: cluster.info.DefaultType, Clocks: cluster.clocks(),
+	}
+	if keep := cluster.info.KeepDeleted; keep != nil {
+		b.KeepDeleted = *keep
 	}
 	if b.ID, err = dir.NewID(time.Now()); err != nil {
 		return nil, nil, err
@@ -330,22 +333,9 @@ func (c *backupJob) describe(b *archive.Backup) {
 		b.Queues = append(b.Queues, archive.Queue{
 			Name: name, Type: q.Type, ID: q.ID, Term: q.Term, Moves: q.Moves, Next: q.survey.Next, Blocks: q.blocks,
 			LossEpoch: q.LossEpoch, Lost: q.survey.Lost, Left: q.left, MaxLength: q.MaxLength, MaxBytes: q.MaxBytes, MaxAge: q.MaxAge, TTL: q.TTL,
+			PurgedAt: max(q.PurgedAt, q.survey.PurgedAt), Regained: q.survey.HasRegained(),
 		})
 	}
-}
-
-// noteExpired records in the manifest which queues have ended by their own x-expires or the like, so that prune need not
-// keep older backups for them. If the cluster does not say, prune keeps those backups.
-func (c *backupJob) noteExpired(ctx context.Context, b *archive.Backup) error {
-	var ids []uint64
-	err := c.cluster.onAnyNode(ctx, func(ctx context.Context, n admin.Node) (err error) {
-		ids, err = admin.BackupExpired.Ask(ctx, n, admin.None{})
-		return err
-	})
-	if err != nil {
-		c.notes = append(c.notes, fmt.Sprintf("the cluster did not say which queues have expired, so prune keeps their backups: %v", err))
-	}
-	return c.dir.NoteExpired(b, ids)
 }
 
 // record tells the cluster of a complete backup of all its virtual hosts.

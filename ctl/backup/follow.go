@@ -51,7 +51,7 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 	}
 	if err != nil {
 		left := c.dropUnusableFiles(err)
-		if isFull(err) {
+		if archive.IsFull(err) {
 			err = fmt.Errorf("the disk of %s is full; the last cut stays until there is room: %w", dir.Path(), syscall.ENOSPC)
 		}
 		return nil, errors.Join(err, left)
@@ -67,7 +67,7 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 func (c *backupJob) commitRound(ctx context.Context, b *archive.Backup, compactor *archive.Compactor) (*archive.Backup, error) {
 	if compactor != nil {
 		// If the disk has no room for the compaction, the cut is still valid, and committing it may free space.
-		if err := compactor.Compact(ctx, c.writer, b); isFull(err) {
+		if err := compactor.Compact(ctx, c.writer, b); archive.IsFull(err) {
 			c.notes = append(c.notes, "the disk has no room to compact the directory")
 		} else if err != nil {
 			return nil, err
@@ -83,12 +83,10 @@ func (c *backupJob) commitRound(ctx context.Context, b *archive.Backup, compacto
 	return b, c.dir.Commit(b)
 }
 
-func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
-
 // dropUnusableFiles removes the data files of a failed round on which the next round cannot build, or all of them if the disk is
 // full. Rounds that fail again and again would otherwise fill the disk.
 func (c *backupJob) dropUnusableFiles(cause error) error {
-	if len(c.queues) == 0 && !isFull(cause) {
+	if len(c.queues) == 0 && !archive.IsFull(cause) {
 		return nil
 	}
 	useful := map[string]bool{}
@@ -98,7 +96,7 @@ func (c *backupJob) dropUnusableFiles(cause error) error {
 			blocks = append(blocks, more...)
 		}
 		for _, b := range blocks {
-			useful[b.File] = !isFull(cause)
+			useful[b.File] = !archive.IsFull(cause)
 		}
 	}
 	return c.dir.DropUnfinished(useful)

@@ -104,8 +104,11 @@ func (c *backupCall) sayCreated(b *backup.CreateResult) error {
 }
 
 func backupStatus(b *archive.Backup) string {
-	if b.Complete() {
+	switch {
+	case b.Complete():
 		return "complete"
+	case b.IsKeptPart():
+		return "kept"
 	}
 	return "partial"
 }
@@ -211,7 +214,7 @@ func (c *backupCall) sayPruned(p archive.PruneResult) {
 		c.printInfo("Note: %s, so it does not count", s)
 	}
 	for _, s := range p.RetainedForQueues {
-		queues := s.Queues[0].String()
+		queues := fmt.Sprintf("%s (%s)", s.Queues[0], s.Causes[0])
 		if len(s.Queues) > 1 {
 			queues += fmt.Sprintf(" and %d more", len(s.Queues)-1)
 		}

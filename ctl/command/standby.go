@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
+	"warren/ctl/backup/archive"
 	"warren/ctl/backup/standby"
 	"warren/dataplane/broker/config"
 	"warren/metadata/state"
@@ -49,6 +51,7 @@ func standbyCommand(env Env) *cli.Command {
 			sub("follow", "DIR", "keep DIR up to date with the primary, until it is stopped", standbyCall.follow, ofNode(
 				"the `NODE` of the primary to ask first", mapNode, quiet,
 				&cli.StringFlag{Name: "max-rate", Usage: "copy at most `BYTES` per second, such as 50MB"},
+				&cli.StringFlag{Name: "max-kept", Usage: "keep at most `BYTES` of lost, purged and deleted messages (default: half of the free space)"},
 				&cli.DurationFlag{Name: "interval", Usage: "`TIME` from one cut to the next, from 1s to 1m", Value: standby.DefaultInterval})...),
 			sub("status", "DIR", "show the age of the last complete cut, and what a take-over would bring", standbyCall.status,
 				&cli.StringFlag{Name: "formatter", Usage: "json"}),
@@ -61,6 +64,9 @@ func standbyCommand(env Env) *cli.Command {
 				&cli.BoolFlag{Name: "discard-transient", Usage: "leave the messages of queues that are not durable behind"},
 				&cli.BoolFlag{Name: "discard-expired", Usage: discardExpiredHelp + ", or that expire during the pause"},
 				&cli.BoolFlag{Name: "dry-run", Usage: "check both clusters and the cut, and seal nothing"})...),
+			sub("release", "DIR", "remove lost, purged or deleted messages that DIR keeps", standbyCall.release,
+				&cli.GenericFlag{Name: "id", Usage: "the `ID` that standby status shows for the messages", Value: new(singleValueFlag)},
+				&cli.BoolFlag{Name: "all", Usage: "remove all kept messages"}),
 			sub("unseal", "", "remove the seal of a cluster, so that it serves again", standbyCall.unseal, ofNode("a `NODE` of the cluster")...),
 		},
 	}
@@ -79,7 +85,7 @@ func (c standbyCall) failure(err error) error {
 			status, text = exitTempFail, "standby promote was interrupted"
 		}
 		return errorf(status, "%s\n%s", text, unfinishedTakeover)
-	case errors.Is(err, standby.ErrNoStandby):
+	case errors.Is(err, standby.ErrNoStandby), errors.Is(err, archive.ErrNotKept):
 		return errorf(exitDataErr, "%v", err)
 	case errors.Is(err, backup.ErrOtherCluster), admin.CodeOf(err) == admin.CodeRefused:
 		return errorf(exitUnavailable, "%s", text)
@@ -137,6 +143,13 @@ func (c standbyCall) follow(ctx context.Context) error {
 	}
 	if o.Meter, err = c.meter(progress); err != nil {
 		return err
+	}
+	if c.cc.IsSet("max-kept") {
+		limit, err := config.ParseBytes(c.cc.String("max-kept"))
+		if err != nil {
+			return &cliUsageError{fmt.Sprintf("--max-kept: %v", err)}
+		}
+		o.MaxKept = new(int64(min(limit, math.MaxInt64)))
 	}
 	said := 0
 	o.Version, o.Print = Version, func(text string) {

@@ -33,6 +33,7 @@ func (a backupAdmin) handlers() []admin.Handler {
 			a.n.View(func(s *state.State) { ids = s.ExpiredQueues() })
 			return ids, nil
 		}),
+		admin.HandleList(admin.BackupFates, a.backupFates),
 		admin.HandleList(admin.BackupObjects, a.backupObjects),
 		admin.HandleList(admin.BackupDefaults, a.backupDefaults),
 		admin.HandleAction(admin.BackupPutUser, a.backupPutUser),
@@ -104,6 +105,9 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 			DefaultType:  a.cfg.Config.QueueTypes.Default, Predecessors: analysis.Predecessors(s), Seal: s.Seal(),
 			Version: a.cfg.Version, LoadsDefinitions: a.cfg.Config.LoadsDefinitions(), StaticShovels: len(a.cfg.Config.Shovels),
 		}
+		if s.FeatureEnabled(state.FeatureRelease9) {
+			c.KeepDeleted = new(a.n.DeletionRetention())
+		}
 		for _, n := range s.Nodes() {
 			c.Addresses[n.Name] = n.Addresses.Internode
 		}
@@ -154,6 +158,15 @@ func (a backupAdmin) backupQueues(ctx context.Context, _ admin.None) ([]admin.Ba
 		all[i].Sources = sources[all[i].ID]
 	}
 	return all, nil
+}
+
+// backupFates tells the backup tool what has become of queues of earlier backups, from up-to-date metadata.
+func (a backupAdmin) backupFates(ctx context.Context, r admin.BackupFatesRequest) (fates []admin.QueueFate, _ error) {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
+	}
+	a.n.View(func(s *state.State) { fates = analysis.Fates(s, r.Queues) })
+	return fates, nil
 }
 
 // lastBackup returns when the last complete backup was finished, in Unix seconds, or 0 if there was none.

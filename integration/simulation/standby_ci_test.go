@@ -196,8 +196,7 @@ func TestStandbyDirectoryStaysSmall(t *testing.T) {
 		ch := s.primary.Nodes[0].channel()
 		declareQueue(t, ch, "busy", nil)
 		for i := 5; i < rounds; i++ {
-			_, err := ch.QueuePurge("busy", false)
-			must(t, err)
+			s.primary.Nodes[0].takeAll("busy")
 			live := i * 10_000
 			publishSized(t, ch, "q", i, i+1, 10_000)
 			if i < 30 {

@@ -15,6 +15,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup"
 	"warren/ctl/backup/standby"
+	"warren/dataplane/broker/config"
 	"warren/dataplane/link"
 )
 
@@ -30,8 +31,8 @@ type sites struct {
 	said    []string // by promote
 }
 
-func twoSites(t *testing.T, seed uint64, primary, target int) *sites {
-	s := &sites{t: t, dir: t.TempDir(), primary: serving(t, seed, primary)}
+func twoSites(t *testing.T, seed uint64, primary, target int, ofPrimary ...func(*config.Config)) *sites {
+	s := &sites{t: t, dir: t.TempDir(), primary: serving(t, seed, primary, ofPrimary...)}
 	s.target, s.host = s.primary.addFar(target), s.primary.outpost("standby", Path{Latency: 25 * time.Millisecond})
 	for _, n := range s.target.Nodes {
 		must(t, n.Connect().Close())

@@ -41,7 +41,7 @@ func Queues(queues []*state.Queue, parameters []*state.Parameter) (all []admin.B
 func backupQueue(q *state.Queue) admin.BackupQueue {
 	b := admin.BackupQueue{
 		ID: q.ID, VHost: q.Vhost, Name: q.Name, Type: q.DeclaredType().String(),
-		Down: q.Status == state.QueueDown, LossEpoch: q.LastLossEpoch,
+		Down: q.Status == state.QueueDown, LossEpoch: q.LastLossEpoch, PurgedAt: q.PurgedAt,
 	}
 	settings := declare.SettingsFromRecord(q)
 	b.Moves, b.RetryMax = settings.DeadLetter, settings.Retry.Max

@@ -9,7 +9,8 @@
 // does, so the manifest is written last and removed first. A [VerificationStamp] says when a data file was last known to be whole.
 //
 // A standby's directory is kept by a follower (warren standby follow), which adds a backup, called a cut, every few
-// seconds. A backup "from data" was made from the data directories of stopped nodes.
+// seconds. A [Sweeper] removes the earlier cuts, and replaces the manifest of one that has the last copy of some messages
+// by a kept part, whose queues have the field "kept". A backup "from data" was made from the data directories of stopped nodes.
 //
 // # Format
 //

@@ -15,8 +15,10 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"warren/ctl/admin"
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/mirror/snapshot"
+	"warren/metadata/base/clock"
 )
 
 // Backup is the manifest of a finished backup: its definitions, and for each queue the blocks in the data files that hold its messages.
@@ -46,6 +48,10 @@ type Backup struct {
 	Caveats []string `json:"caveats,omitempty"`
 	// Expired are the IDs of queues in earlier backups that have since expired by their own rule, such as x-expires.
 	Expired []uint64 `json:"expired_queues,omitempty"`
+	// Fates say which queues of earlier backups were deleted or erased, and KeepDeleted is how long the cluster keeps a deleted queue.
+	// Releases before 0.9 wrote neither.
+	Fates       []admin.QueueFate `json:"fates,omitempty"`
+	KeepDeleted time.Duration     `json:"keep_deleted_ns,omitempty"`
 	// Verified records for each data file when it was last known to be intact. Commit fills it in.
 	Verified map[string]VerificationStamp `json:"verified,omitempty"`
 }
@@ -157,6 +163,12 @@ type Queue struct {
 	LossEpoch uint64 `json:"loss_epoch,omitempty"`
 	// Lost is how many messages the queue had lost in its life, for instance through damage.
 	Lost uint64 `json:"lost,omitempty"`
+	// Regained means that none of the Lost messages is missing any more.
+	Regained bool `json:"regained,omitempty"`
+	// PurgedAt is the time of the queue's last purge or deletion of selected messages; 0: none, or the cluster did not say.
+	PurgedAt clock.Even `json:"purged_at,omitempty"`
+	// Kept is set only in a standby's kept part (kept.go), and says why the standby keeps these messages.
+	Kept *Claim `json:"kept,omitempty"`
 	// Left is how many of the saved messages had left the queue by the end of the backup. A full queue can exceed its length limit in the
 	// backup by that number.
 	Left uint64 `json:"left,omitempty"`
@@ -340,7 +352,8 @@ func (d *Dir) Commit(b *Backup) error {
 	raw := bytes.TrimSpace(body.Bytes())
 	text := fmt.Appendf(nil, "{\"format\":%d,\"sha256\":%q,\"backup\":%s}\n", Format, checksum(raw), raw)
 	err := vfs.OS{}.SyncDir(d.join(dataDir))
-	for _, file := range manifestFiles(b.ID) {
+	// Load prefers the first file. It is written last, so that a standby repeats the replacement of a manifest if that was interrupted.
+	for _, file := range slices.Backward(manifestFiles(b.ID)) {
 		if err == nil {
 			err = d.writeFile(file, text)
 		}

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,11 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/metadata/base/clock"
 )
 
 // This file prunes a backup directory. It goes through the backups from the newest to the oldest, and keeps the newest complete ones. An
-// older backup is retained all the same if it is the last one with the messages of some queue. A backup is "regressed" if it was made from
-// data directories that were behind an earlier backup (regressed.go).
+// older backup is retained all the same if it is the last one with the messages of some queue (retention.go). A backup is "regressed" if it
+// was made from data directories that were behind an earlier backup (regressed.go).
 
 // Retention says which backups are kept. It applies separately to each cluster and each selection of virtual hosts.
 type Retention struct {
@@ -53,6 +55,7 @@ type PruneResult struct {
 type RetainedBackup struct {
 	ID     string
 	Queues []Name
+	Causes []Cause // one for each of the Queues
 }
 
 // Prune calls PruneTo with only Keep set.
@@ -106,71 +109,29 @@ func (d *Dir) remove(p *PruneResult, needed map[string]bool) error {
 	return nil
 }
 
-// series summarises the backups of one cluster and one selection of virtual hosts that Prune has kept so far, going from the newest to the
-// oldest. Its maps are keyed by queue ID.
+// series summarises the backups of one cluster and one selection of virtual hosts that Prune has seen so far, going from the newest to the
+// oldest.
 type series struct {
+	*history
 	complete int
 	// newest is when the newest backup of the series was finished.
 	newest time.Time
-	// whole marks the queues that a kept backup has in full, or that have expired. A queue that was declared anew has another ID.
-	whole map[uint64]bool
-	// partly marks the queues of which a kept backup has only some messages.
-	partly map[uint64]bool
-	// lost holds the epoch of each queue's last known promotion with loss.
-	lost map[uint64]uint64
-	// later holds each queue as the oldest backup seen so far has it.
-	later map[uint64]*Queue
 }
 
-// applyLoss is called with each queue of each backup, from the newest backup to the oldest. If the queue has lost messages
-// after the backup of q, the series forgets that later backups have the queue, because they cannot replace this one.
-// Positions that have gone back are a loss too: the queue was started from an older disk.
-func (s *series) applyLoss(q *Queue) {
-	later := s.later[q.ID]
-	s.later[q.ID] = q
-	promotedWithLoss := s.lost[q.ID] > q.epoch()
-	// Lost counts the messages that a queue has lost in its life, and Next is the position of its next message.
-	damagedOrSetBack := later != nil && (later.Lost > q.Lost || later.Next < q.Next)
-	if promotedWithLoss || damagedOrSetBack {
-		delete(s.whole, q.ID)
-		delete(s.partly, q.ID)
-		delete(s.lost, q.ID)
+// newSeries begins a series with its newest backup. The time of that backup counts as the present, so that nothing ages out while no
+// backup is made.
+func newSeries(newest *Backup) *series {
+	var now clock.Even
+	if newest.Clocks != nil {
+		now = newest.Clocks.Even
 	}
-	s.lost[q.ID] = max(s.lost[q.ID], q.LossEpoch)
+	return &series{history: newHistory(newest, now, Fates{}), newest: newest.Finished}
 }
 
-// applyExpired marks the queues that had expired before b as needing no older backup. applyLoss still finds a queue that had
-// lost messages before it expired.
-func (s *series) applyExpired(b *Backup) {
-	for _, id := range b.Expired {
-		if s.later[id] == nil {
-			s.whole[id] = true
-		}
-	}
-}
-
-// NoteExpired sets b.Expired from the queues that its cluster remembers as expired, and from those that earlier
-// backups name. It keeps only queues that are still in a backup, so the list does not grow with the years.
-func (d *Dir) NoteExpired(b *Backup, remembered []uint64) error {
-	ids, err := d.IDs()
-	known, stored := slices.Clone(remembered), map[uint64]bool{}
-	for _, id := range ids {
-		old, _, err := d.Load(id)
-		if err != nil || old.Cluster != b.Cluster { // Prune reports an unreadable backup
-			continue
-		}
-		known = append(known, old.Expired...)
-		for i := range old.Queues {
-			stored[old.Queues[i].ID] = true
-		}
-	}
-	for i := range b.Queues { // a cluster that was restarted from older disks may have an expired queue again
-		delete(stored, b.Queues[i].ID)
-	}
-	known = slices.DeleteFunc(known, func(id uint64) bool { return !stored[id] })
-	slices.Sort(known)
-	b.Expired = slices.Compact(known)
-	return err
+// honours reports whether Prune keeps a backup for a last copy. Prune waits for the operator however old the claim is, unless the queue was
+// purged again. Otherwise an application that purges its queue every day would keep all backups.
+func (s *series) honours(c lastCopy) bool {
+	return c.Cause != CausePurged || !c.purgedAgain || !s.isOverdue(c.Claim)
 }
 
 // chooseRemovals decides which backups go, and returns the data files that stay.
@@ -206,10 +167,7 @@ func (d *Dir) chooseRemovals(r Retention, p *PruneResult) (needed map[string]boo
 		}
 		key := fmt.Sprintf("%s %q", b.Cluster, b.VHosts)
 		if all[key] == nil {
-			all[key] = &series{
-				newest: b.Finished,
-				whole:  map[uint64]bool{}, partly: map[uint64]bool{}, lost: map[uint64]uint64{}, later: map[uint64]*Queue{},
-			}
+			all[key] = newSeries(b)
 		}
 		if !d.shouldKeep(b, all[key], r, p) {
 			p.Removed = append(p.Removed, id)
@@ -231,34 +189,18 @@ func (d *Dir) chooseRemovals(r Retention, p *PruneResult) (needed map[string]boo
 // shouldKeep adds b's queues to s, and its findings to p.
 func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *PruneResult) bool {
 	d.AdoptStamps(b) // take over the checks that the manifest records, so that unchanged files are not read
-	defer s.applyExpired(b)
 	recent := s.complete < r.Keep || (r.KeepFor > 0 && s.newest.Sub(b.Finished) <= r.KeepFor)
-	missingNames := b.missingNames()
 	regressed := d.FindEarlierAhead(b, nil)
+	s.fates.add(b.Fates)
+	retained := RetainedBackup{ID: b.ID}
+	for _, c := range s.add(b, d.coverageOnDisk(b, regressed != nil)) {
+		if s.honours(c) {
+			retained.Queues, retained.Causes = append(retained.Queues, c.Name), append(retained.Causes, c.Cause)
+		}
+	}
 	var damage error
-	var last []Name // the queues for which no newer backup can replace b
-	for i := range b.Queues {
-		q := &b.Queues[i]
-		s.applyLoss(q)
-		if s.whole[q.ID] && !recent {
-			continue
-		}
-		err := d.checkQueue(q)
-		if err != nil {
-			damage = err
-		}
-		// b has at most a part of the queue: its data files are damaged, its manifest lists the queue as missing, or b is regressed.
-		if err != nil || missingNames[q.Name] || regressed != nil {
-			if !s.whole[q.ID] && !s.partly[q.ID] && d.hasReadableBlock(q) {
-				last = append(last, q.Name)
-				s.partly[q.ID] = regressed == nil // if b is regressed, an earlier backup has more of the queue
-			}
-			continue
-		}
-		if !s.whole[q.ID] && len(q.Blocks) > 0 {
-			last = append(last, q.Name)
-		}
-		s.whole[q.ID] = true
+	for i := 0; recent && i < len(b.Queues); i++ {
+		damage = cmp.Or(d.checkQueue(&b.Queues[i]), damage)
 	}
 	switch {
 	case recent && regressed != nil:
@@ -268,12 +210,29 @@ func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *PruneResult) bool
 	case recent && b.Complete():
 		s.complete++
 	case recent: // a recent partial backup stays, but does not count towards Keep
-	case len(last) == 0 || r.DropLostQueues:
+	case len(retained.Queues) == 0 || r.DropLostQueues:
 		return false
 	default:
-		p.RetainedForQueues = append(p.RetainedForQueues, RetainedBackup{b.ID, last})
+		p.RetainedForQueues = append(p.RetainedForQueues, retained)
 	}
 	return true
+}
+
+// coverageOnDisk judges the queues of b. It has at most a part of a queue if the queue's data files are damaged, if the manifest lists the
+// queue as missing, or if b is regressed.
+func (d *Dir) coverageOnDisk(b *Backup, regressed bool) func(*Queue) coverage {
+	missing := b.missingNames()
+	return func(q *Queue) coverage {
+		switch {
+		case !missing[q.Name] && !regressed && d.checkQueue(q) == nil:
+			return coverageAll
+		case !d.hasReadableBlock(q):
+			return coverageNone
+		case regressed:
+			return coverageBehind
+		}
+		return coverageSome
+	}
 }
 
 // hasReadableBlock reports whether a block of the queue can be read.

@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -83,25 +81,8 @@ func (b *Backup) ObsoletedBytes(earlier *Backup) (bytes int64) {
 	return own(earlier) - own(b)
 }
 
-// Sweep removes all backups except those in keep, and the data files that those do not need. Error: vfs.ErrLocked while another command
-// reads the directory.
-func (d *Dir) Sweep(keep ...*Backup) error {
-	guard := newDirAt(d.path)
-	if err := guard.lock(formatFile, os.O_RDWR, unix.LOCK_EX); err != nil {
-		return err
-	}
-	defer guard.Close()
-	ids, err := d.IDs()
-	if err != nil {
-		return err
-	}
-	needed := map[string]bool{}
-	for _, b := range keep {
-		maps.Copy(needed, b.files())
-		ids = slices.DeleteFunc(ids, func(id string) bool { return id == b.ID })
-	}
-	return d.remove(&PruneResult{Removed: ids}, needed)
-}
+// IsFull reports whether an error means that the disk has no room.
+func IsFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
 // DropUnfinished removes the files of interrupted backups, except the useful ones.
 func (d *Dir) DropUnfinished(useful map[string]bool) error {

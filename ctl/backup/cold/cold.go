@@ -111,7 +111,10 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.CreateR
 	if better := dir.FindEarlierAhead(out.Backup, nil); better != nil { // an earlier backup that is ahead of this one in some queue
 		out.Notes = append(out.Notes, better.String())
 	}
-	if err := dir.NoteExpired(out.Backup, nodes[0].metadata.ExpiredQueues()); err != nil {
+	fatesOf := func(queues []*archive.Queue) []admin.QueueFate {
+		return analysis.Fates(nodes[0].metadata, archive.Identify(queues))
+	}
+	if err := dir.NoteFates(out.Backup, nodes[0].metadata.ExpiredQueues(), fatesOf); err != nil {
 		return nil, err
 	}
 	return out, dir.Commit(out.Backup)
@@ -173,6 +176,7 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 		q := archive.Queue{
 			Name: archive.Name{VHost: record.VHost, Name: record.Name}, Type: record.Type, ID: record.ID, Moves: record.Moves,
 			LossEpoch: record.LossEpoch, MaxLength: record.MaxLength, MaxBytes: record.MaxBytes, MaxAge: record.MaxAge, TTL: record.TTL,
+			PurgedAt: record.PurgedAt,
 		}
 		lacks, err := copyQueue(ctx, w, proof, &q, false)
 		if err != nil {

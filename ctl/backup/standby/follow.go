@@ -41,6 +41,8 @@ type FollowOptions struct {
 	Name             string
 	Source, MapNodes map[string]string
 	Interval         time.Duration
+	// MaxKept is how many bytes the kept parts may take. With nil, that is half of the space that would be free without them.
+	MaxKept *int64
 	// Print is called with a line for the operator when the standby's state changes.
 	Print func(text string)
 }
@@ -61,9 +63,9 @@ func Follow(ctx context.Context, path string, o FollowOptions) error {
 	}
 	defer held.Close()
 	f := &follower{o: o}
-	f.warn = f.sayDelay
-	// A take-over (promotion) needs the directory for itself. So each turn waits until no take-over runs, and is cancelled as soon as one
-	// begins.
+	f.warn, f.tell = f.sayDelay, o.Print
+	// A take-over (promotion) needs the directory for itself, and so does Release. So each turn waits until neither runs, and is cancelled
+	// as soon as one begins.
 	for !f.ended && awaitPromotion(ctx, path, false) {
 		turn, yield := context.WithCancel(ctx)
 		var watching sync.WaitGroup
@@ -123,6 +125,8 @@ func (f *follower) turn(ctx context.Context, path string) (err error) {
 		return err
 	}
 	f.Delay = "" // left over from a round that was killed
+	// Another command may have changed the kept parts since the last turn.
+	f.MaxKept, f.sweeper = f.o.MaxKept, archive.Sweeper{}
 	if !f.begun && f.Takeover == nil {
 		if err := f.begin(ctx); err != nil {
 			return err
@@ -232,7 +236,7 @@ func (f *follower) sayState(unreported error) {
 	for _, text := range f.Notes {
 		lines = append(lines, "Note: "+text)
 	}
-	f.sayNew(lines...)
+	f.sayNew(append(lines, f.keptLines()...)...)
 }
 
 // sayDelay warns of a slow round. It forgets that "up to date" was said, so that the end of the round says so again.

@@ -96,6 +96,8 @@ type Status struct {
 	Troubles []string
 	// Chosen is the cut that promote --force takes; nil if there is none, or the operator has to choose.
 	Chosen *Cut
+	// Kept are the messages that the primary no longer has and the directory keeps, the oldest first.
+	Kept []KeptQueue
 }
 
 // ReadStatus returns the status of a standby's directory, without asking any cluster. Its errors are those of Read.
@@ -117,6 +119,9 @@ func ReadStatus(path string) (*Status, error) {
 	s := &Status{Record: r, Following: locked(path, followerLock), Promoting: locked(path, promoteLock)}
 	if !s.Following && !s.Promoting {
 		r.Delay = "" // left over from a round that was killed
+	}
+	if s.Kept, err = readKept(dir, r); err != nil {
+		r.Notes = append(r.Notes, "the list of kept messages is incomplete: "+err.Error())
 	}
 	if r.Takeover != nil {
 		return s, nil

@@ -8,7 +8,6 @@ import (
 
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/base/files/vfs"
 	"warren/metadata/state"
 )
 
@@ -19,9 +18,11 @@ type cutWriter struct {
 	dir     *archive.Dir
 	options backup.CreateOptions
 	primary *backup.Site // nil while not connected
-	warn    func(text string)
-	// sweepBlocked is true if another command that reads the directory kept the last round from removing old files.
-	sweepBlocked bool
+	// warn reports a state that lasts, such as a slow round. tell prints a line about a single event.
+	warn, tell func(text string)
+	sweeper    archive.Sweeper
+	// sweepNote says why the last round could not remove old files, or is empty.
+	sweepNote string
 	// outdated is how many of the bytes that the round before the last wrote were no longer needed by the last (backup.Round.ObsoleteBytes).
 	outdated int64
 }
@@ -64,13 +65,25 @@ func (k *cutWriter) recordDelay(reason string) {
 	}
 }
 
-// round takes a cut and stores it in the record, as Complete, or as Partial if it lacks queues. It then removes the older cuts, except the
-// last complete one.
+// round takes a cut and stores it in the record, as Complete, or as Partial if it lacks queues. It then sweeps the older cuts, except the
+// last complete one. If the disk is full, the round fails, but kept parts make room for the next one.
 func (k *cutWriter) round(ctx context.Context, compactor *archive.Compactor) error {
+	r, err := k.takeCut(ctx, compactor)
+	if err == nil {
+		return k.sweep(ctx, archive.SweepOptions{Newest: r.Backup, Compact: compactor != nil})
+	}
+	if archive.IsFull(err) {
+		return errors.Join(err, k.sweep(ctx, archive.SweepOptions{MakeRoom: true}))
+	}
+	return err
+}
+
+// takeCut adds a cut to the directory, and saves the record that names it.
+func (k *cutWriter) takeCut(ctx context.Context, compactor *archive.Compactor) (*backup.Round, error) {
 	r, err := k.primary.Round(ctx, k.dir, k.options, compactor, k.recordDelay)
 	k.Delay = ""
 	if err != nil {
-		return err
+		return nil, err
 	}
 	before := *k.Record
 	k.outdated = r.ObsoleteBytes
@@ -79,34 +92,21 @@ func (k *cutWriter) round(ctx context.Context, compactor *archive.Compactor) err
 	if r.Complete() {
 		k.Complete, k.Partial = k.Partial, nil
 	}
-	k.Primary.Addresses, k.Failure = k.primary.Info().Addresses, ""
+	k.Primary.Addresses, k.Failure, k.KeepDeleted = k.primary.Info().Addresses, "", r.KeepDeleted
 	k.Problems, k.Notes = assessCut(r.Backup, k.primary.Info(), k.MapNodes)
 	k.Notes = slices.Concat(k.Notes, firstFew(r.Notes))
 	k.Held = firstFew(unackedExpiryNotes(r.Backup, pause))
-	if k.sweepBlocked {
-		k.Notes = append(k.Notes, "the directory grows for as long as another command reads it")
+	if k.sweepNote != "" {
+		k.Notes = append(k.Notes, k.sweepNote)
 	}
-	keep := []*archive.Backup{r.Backup}
-	if k.Partial != nil && k.Complete != nil {
-		// Keep the last complete cut whole. Filling the partial cut's gaps from it could lose a message that moved between queues in the
-		// meantime.
-		b, _, err := k.dir.Load(k.Complete.Backup)
-		if err != nil {
-			*k.Record = before
-			return err
-		}
-		keep = append(keep, b)
+	if k.primary.Info().KeepDeleted == nil {
+		k.Notes = append(k.Notes, "the standby keeps no purged or deleted messages until the primary has the feature flag "+state.FeatureRelease9)
 	}
 	if err := k.save(); err != nil {
 		*k.Record = before
-		return err
+		return nil, err
 	}
-	err = k.dir.Sweep(keep...)
-	k.sweepBlocked = errors.Is(err, vfs.ErrLocked)
-	if k.sweepBlocked {
-		return nil
-	}
-	return err
+	return r, nil
 }
 
 // sealOldPrimary seals the old cluster as superseded, so that it serves no clients, and records that. After a planned switch, the cluster must still

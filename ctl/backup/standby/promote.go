@@ -80,6 +80,7 @@ func Promote(ctx context.Context, path string, o PromoteOptions) (*Takeover, err
 	}
 	defer held.Close()
 	p := &promotion{o: o, cutWriter: cutWriter{options: backup.CreateOptions{Dial: o.Primary, Version: o.Version}}}
+	p.tell = p.sayOnce
 	p.warn = func(text string) { p.sayOnce("Warning: " + text) }
 	if p.dir, err = takeFromFollower(ctx, path); err != nil {
 		return nil, err

@@ -6,6 +6,9 @@
 // take-over is a planned switch if the primary answers, and forced if it does not. The directory's [Record] has the cuts
 // and the steps of a take-over.
 //
+// Of an earlier cut, the directory keeps the messages that the primary has since lost, purged or deleted. Such a kept part
+// is no cut, and no take-over uses it. [Release] removes it.
+//
 // A seal keeps a cluster from serving clients. The target is sealed as "filling"; the primary as "leaving" before the last
 // cut, and as "superseded" after the restore. In a planned switch the two clusters never serve at the same time. Blocks of
 // different cuts are never mixed, and the follower closes the directory while a take-over runs.
@@ -56,6 +59,12 @@ type Record struct {
 	Notes    []string `json:"notes,omitempty"`
 	// Held are notes about messages that consumers hold. They change all the time, so the follower does not print them.
 	Held []string `json:"held,omitempty"`
+
+	// KeepDeleted is how long the primary keeps a deleted queue, and so how long the standby keeps purged and deleted messages.
+	KeepDeleted time.Duration `json:"keep_deleted_ns,omitempty"`
+	// MaxKept is FollowOptions.MaxKept. GivenUp describes the last few kept parts that were removed before their time.
+	MaxKept *int64   `json:"max_kept,omitempty"`
+	GivenUp []string `json:"given_up,omitempty"`
 
 	Takeover *Takeover `json:"takeover,omitempty"`
 }

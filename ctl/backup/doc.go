@@ -31,5 +31,5 @@
 //
 // Package archive is the directory of backups, and package catalog their metadata. Package cold makes a backup from data
 // directories, and package rehearsal runs the temporary node of a rehearsal. Package analysis is the nodes' part of a
-// restore's plan, and package standby the second site.
+// restore's plan, and package standby the second site. Package offsite copies backups to and from object storage.
 package backup

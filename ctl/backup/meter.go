@@ -30,6 +30,9 @@ const catchUp = 100 * time.Millisecond
 
 func (m Meter) start() *meter { return &meter{Meter: m, onScheduleAt: time.Now()} }
 
+// Throttle returns a function that keeps a transfer below BytesPerSecond, by sleeping for as long as the given bytes need.
+func (m Meter) Throttle() func(ctx context.Context, bytes int) error { return m.start().throttle }
+
 // throttle sleeps for as long as these bytes need to keep the rate below BytesPerSecond.
 func (m *meter) throttle(ctx context.Context, bytes int) error {
 	if m.BytesPerSecond == 0 {

@@ -17,6 +17,7 @@ import (
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/cold"
+	"warren/ctl/backup/offsite"
 	"warren/ctl/command/internal/rehearsal"
 	"warren/ctl/server/launch"
 	"warren/dataplane/base/files/vfs"
@@ -24,7 +25,8 @@ import (
 	"warren/dataplane/queue/selection"
 )
 
-// This file defines the subcommands of "warren backup" and their flags. Their output is in backup_output.go.
+// This file defines the subcommands of "warren backup" and their flags. Their output is in backup_output.go, and all that concerns a
+// bucket in backup_offsite.go.
 
 // repeatedFlag is a flag that may be given several times. Unlike the cli library's slice flag, it does not split at commas, which names may
 // contain.
@@ -66,15 +68,16 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 		&cli.GenericFlag{Name: "p", Usage: "the same as --vhost `VHOST`", Value: &vhosts},
 		text("max-rate", "copy at most `BYTES` per second, such as 50MB"),
 	}, addressFlags()...)
-	// sub builds a subcommand that takes the backup directory as its argument, and gives the error of run an exit status.
+	// sub builds a subcommand, and gives the error of run an exit status.
 	sub := func(name, usage string, run func(*backupCall, context.Context) error, flags ...cli.Flag) *cli.Command {
+		arguments, described := backupArguments(name)
 		return &cli.Command{
-			Name: name, Usage: usage, ArgsUsage: "DIR", HideHelpCommand: true,
+			Name: name, Usage: usage, ArgsUsage: arguments, HideHelpCommand: true,
 			Flags: append(flags, &cli.BoolFlag{Name: "quiet", Usage: "show no progress"}, &cli.BoolFlag{Name: "q", Hidden: true}),
 			Action: func(cc *cli.Context) error {
 				c := &backupCall{call: &call{command: &command{name: "backup " + name}, env: env}, cc: cc, vhosts: vhosts, server: server}
-				if cc.NArg() != 1 && !cc.Bool("from-data") {
-					return &cliUsageError{fmt.Sprintf("backup %s takes one directory; see warren backup %[1]s --help", name)}
+				if cc.NArg() != len(strings.Fields(arguments)) && !cc.Bool("from-data") {
+					return &cliUsageError{fmt.Sprintf("backup %s takes %s; see warren backup %[1]s --help", name, described)}
 				}
 				if name == "rehearse" && !signal.Ignored(syscall.SIGHUP) { // also remove the temporary node when the terminal closes
 					var stop context.CancelFunc
@@ -90,10 +93,17 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 		Subcommands: []*cli.Command{
 			sub("create", "add a backup to DIR; only messages that DIR lacks are copied", (*backupCall).create, slices.Concat(ofCluster, []cli.Flag{
 				&cli.BoolFlag{Name: "from-data", Usage: "read the data directories of stopped nodes, named after DIR, instead of a cluster"},
+				text("push", "then upload DIR's backups to this `URL`, such as s3://bucket/prefix"), encryptFlag(), roleFlag(),
 			})...),
-			sub("list", "list the backups in DIR", (*backupCall).list,
-				text("id", "list the queues of the backup with this `ID`"), text("formatter", "table, pretty_table, json or csv")),
-			sub("verify", "read all files in DIR and check their checksums", (*backupCall).verify),
+			sub("push", "upload the backups in DIR to URL, such as s3://bucket/prefix, and delete there what prune has removed", (*backupCall).push,
+				encryptFlag(), roleFlag(), text("max-rate", "copy at most `BYTES` per second, such as 50MB")),
+			sub("pull", "download the backups at URL into DIR, from which they can be restored", (*backupCall).pull,
+				text("id", "only the backup with this `ID` (default: all)"), identityFlag(), roleFlag(),
+				text("max-rate", "copy at most `BYTES` per second, such as 50MB")),
+			sub("list", "list the backups in DIR or at URL", (*backupCall).list,
+				text("id", "list the queues of the backup with this `ID`"), text("formatter", "table, pretty_table, json or csv"),
+				identityFlag(), roleFlag()),
+			sub("verify", "read all files in DIR or at URL, and check their checksums", (*backupCall).verify, roleFlag()),
 			sub("rehearse", "prove that the newest backup works: restore it into a temporary node, and compare", (*backupCall).rehearse,
 				text("id", "the `ID` of the backup (default: the newest)"),
 				text("work-dir", "`DIR` for the temporary node's files (default: TMPDIR or /tmp)"),
@@ -118,6 +128,19 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 	}
 }
 
+// backupArguments returns the arguments of a subcommand, as its help shows them and in words.
+func backupArguments(name string) (arguments, described string) {
+	switch name {
+	case "push":
+		return "DIR URL", "a directory and then a bucket's URL"
+	case "pull":
+		return "URL DIR", "a bucket's URL and then a directory"
+	case "list", "verify":
+		return "DIR|URL", "one directory, or a bucket's URL"
+	}
+	return "DIR", "one directory"
+}
+
 // failure gives an error its exit status.
 func (c *backupCall) failure(err error) error {
 	var usage *cliUsageError
@@ -133,6 +156,11 @@ func (c *backupCall) failure(err error) error {
 		return errorf(exitTempFail, "%s was interrupted; run it again", c.command.name)
 	case c.cc.Context.Err() != nil:
 		return errorf(exitTempFail, "%s was interrupted; the same command goes on where this one was", c.command.name)
+	case errors.As(err, new(*offsite.StoreError)):
+		return errorf(exitIOErr, "%v", err)
+	case errors.Is(err, offsite.ErrIdentity), errors.Is(err, offsite.ErrPrefix), errors.Is(err, offsite.ErrNoBackup),
+		errors.Is(err, archive.ErrOtherOrigin):
+		return errorf(exitDataErr, "%v", err)
 	case errors.Is(err, vfs.ErrLocked), errors.Is(err, context.DeadlineExceeded), admin.CodeOf(err) == admin.CodeTimeout:
 		return errorf(exitTempFail, "%v", err)
 	case errors.As(err, &unselectable), errors.As(err, &damage), errors.Is(err, archive.ErrFormat), errors.Is(err, archive.ErrNoBackups),
@@ -222,12 +250,15 @@ func (c *backupCall) refuseEmptyFlags(names ...string) error {
 }
 
 func (c *backupCall) create(ctx context.Context) error {
+	upload, err := c.prepareUpload()
+	if err != nil {
+		return err
+	}
 	if c.cc.Bool("from-data") {
-		return c.createFromData(ctx)
+		return c.createFromData(ctx, upload)
 	}
 	progress := c.showProgress("messages")
 	o := backup.CreateOptions{VHosts: c.vhosts, Version: Version}
-	var err error
 	if o.Meter, err = c.meter(progress); err != nil {
 		return err
 	}
@@ -239,16 +270,20 @@ func (c *backupCall) create(ctx context.Context) error {
 		return err
 	}
 	defer dir.Close()
+	o.Upload = func(ctx context.Context, b *archive.Backup) error {
+		progress.end()
+		return upload(ctx, dir, b)
+	}
 	created, err := backup.Create(ctx, dir, o)
 	progress.end()
 	if err != nil {
 		return err
 	}
-	return c.sayCreated(created)
+	return c.sayCreatedAndUploaded(created)
 }
 
 // createFromData implements "backup create --from-data", which reads the data directories of stopped nodes instead of a running cluster.
-func (c *backupCall) createFromData(ctx context.Context) error {
+func (c *backupCall) createFromData(ctx context.Context, upload uploadFunc) error {
 	for _, name := range []string{"node", "max-rate", "address", "cookie-file", "tls-cacertfile", "tls-certfile", "tls-keyfile"} {
 		if c.cc.IsSet(name) {
 			return &cliUsageError{fmt.Sprintf("--%s is for a running cluster, and does not go with --from-data", name)}
@@ -278,11 +313,12 @@ func (c *backupCall) createFromData(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.sayCreated(created)
+	created.UploadErr = upload(ctx, dir, created.Backup)
+	return c.sayCreatedAndUploaded(created)
 }
 
-// list prints the backups in the directory or, with --id, the queues of one backup.
-func (c *backupCall) list(context.Context) error {
+// list prints the backups in the directory or the bucket or, with --id, the queues of one backup.
+func (c *backupCall) list(ctx context.Context) error {
 	c.format = format.FormatTable
 	if name := c.cc.String("formatter"); name != "" {
 		var known bool
@@ -290,6 +326,12 @@ func (c *backupCall) list(context.Context) error {
 		if !known {
 			return &cliUsageError{fmt.Sprintf("the formatter %q is not supported; use table, pretty_table, json or csv", name)}
 		}
+	}
+	if archive.IsURL(c.cc.Args().First()) {
+		return c.listBucket(ctx)
+	}
+	if err := c.refuseBucketFlags("name one in the place of the directory", "identity", "use-role"); err != nil {
+		return err
 	}
 	dir, err := archive.Open(c.cc.Args().First())
 	if err != nil {
@@ -314,6 +356,12 @@ func (c *backupCall) list(context.Context) error {
 }
 
 func (c *backupCall) verify(ctx context.Context) error {
+	if archive.IsURL(c.cc.Args().First()) {
+		return c.verifyBucket(ctx)
+	}
+	if err := c.refuseBucketFlags("name one in the place of the directory", "use-role"); err != nil {
+		return err
+	}
 	dir, err := archive.Open(c.cc.Args().First())
 	if err != nil {
 		return err

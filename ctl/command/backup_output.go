@@ -104,13 +104,29 @@ func (c *backupCall) sayCreated(b *backup.CreateResult) error {
 }
 
 func backupStatus(b *archive.Backup) string {
-	switch {
-	case b.Complete():
-		return "complete"
-	case b.IsKeptPart():
+	if b.IsKeptPart() {
 		return "kept"
 	}
+	return completeness(b.Complete())
+}
+
+func completeness(complete bool) string {
+	if complete {
+		return "complete"
+	}
 	return "partial"
+}
+
+func backupColumns() []string {
+	return []string{"id", "finished", "status", "cluster", "vhosts", "queues", "messages"}
+}
+
+// vhostsText describes the virtual hosts that a backup covers.
+func vhostsText(vhosts []string) string {
+	if len(vhosts) == 0 {
+		return "all"
+	}
+	return strings.Join(vhosts, ",")
 }
 
 // listBackups prints a row for each backup, and notes damaged and unfinished backups on standard error.
@@ -119,7 +135,7 @@ func (c *backupCall) listBackups(dir *archive.Dir, ids []string) error {
 	if err != nil {
 		return err
 	}
-	rows := c.rows([]string{"id", "finished", "status", "cluster", "vhosts", "queues", "messages"}, true)
+	rows := c.rows(backupColumns(), true)
 	var unreadable error
 	var damage string
 	for _, id := range ids {
@@ -128,16 +144,12 @@ func (c *backupCall) listBackups(dir *archive.Dir, ids []string) error {
 			unreadable = errors.Join(unreadable, err)
 			continue
 		}
-		vhosts := "all"
-		if len(b.VHosts) > 0 {
-			vhosts = strings.Join(b.VHosts, ",")
-		}
 		status := backupStatus(b)
 		if err := b.CheckFileSizes(sizes); err != nil {
 			status = "damaged"
 			damage += fmt.Sprintf("Backup %s is damaged: %v; warren backup verify says what it has lost\n", b.ID, err)
 		}
-		row := []any{b.ID, b.Finished.Format(time.RFC3339), status, b.ClusterName, vhosts, len(b.Queues), b.Messages()}
+		row := []any{b.ID, b.Finished.Format(time.RFC3339), status, b.ClusterName, vhostsText(b.VHosts), len(b.Queues), b.Messages()}
 		if err := rows.Row(row); err != nil {
 			return err
 		}

@@ -21,6 +21,7 @@ const (
 	exitNoUser      = 67 // EX_NOUSER
 	exitUnavailable = 69 // EX_UNAVAILABLE
 	exitSoftware    = 70 // EX_SOFTWARE
+	exitIOErr       = 74 // EX_IOERR: a bucket cannot be reached or refuses
 	exitTempFail    = 75 // EX_TEMPFAIL: a timeout
 	exitNoPerm      = 77 // EX_NOPERM
 	exitConfig      = 78 // EX_CONFIG

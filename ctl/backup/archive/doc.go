@@ -21,7 +21,7 @@
 //	backups/ID.json           a backup's manifest
 //	backups/ID.copy.json      a second copy of the manifest; the backup exists if either copy does
 //	data/ID-NNNNNN.messages   a data file with the blocks that the backup ID has copied
-//	PRUNED                    the IDs of the backups that were pruned, one on each line; unlike the files above, it is replaced
+//	PRUNED                    a line for each pruned backup, with its ID and the SHA-256 sum of its manifest file; prune replaces it
 //	LOCK, tmp/                the lock, and files that are being written; each is synced and then renamed
 //
 // A manifest is {"format":1,"sha256":"…","backup":{…}}. The SHA-256 sum covers the JSON text of the field "backup", which is a [Backup]. Its field

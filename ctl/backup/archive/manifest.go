@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -283,12 +282,15 @@ func (d *Dir) Load(id string) (b *Backup, damaged []error, err error) {
 
 // loadFile reads one of a backup's two manifest files, and checks its format, its checksum and its blocks.
 func (d *Dir) loadFile(id, file string) (*Backup, error) {
+	m, err := d.readManifestFile(id, file)
+	return m.Backup, err
+}
+
+// parseManifest checks and decodes the text of a manifest file.
+func parseManifest(id, file string, text []byte) (*Backup, error) {
 	var e envelope
 	var b Backup
-	text, err := os.ReadFile(d.join(file))
-	if err == nil {
-		err = json.Unmarshal(text, &e)
-	}
+	err := json.Unmarshal(text, &e)
 	switch {
 	case err != nil:
 	case e.Format > Format:
@@ -351,15 +353,20 @@ func (d *Dir) Commit(b *Backup) error {
 	}
 	raw := bytes.TrimSpace(body.Bytes())
 	text := fmt.Appendf(nil, "{\"format\":%d,\"sha256\":%q,\"backup\":%s}\n", Format, checksum(raw), raw)
+	return d.writeManifests(b.ID, text)
+}
+
+// writeManifests makes the names of the data files durable, and then writes both manifest files of a backup.
+func (d *Dir) writeManifests(id string, text []byte) error {
 	err := vfs.OS{}.SyncDir(d.join(dataDir))
 	// Load prefers the first file. It is written last, so that a standby repeats the replacement of a manifest if that was interrupted.
-	for _, file := range slices.Backward(manifestFiles(b.ID)) {
+	for _, file := range slices.Backward(manifestFiles(id)) {
 		if err == nil {
 			err = d.writeFile(file, text)
 		}
 	}
 	if err = errors.Join(err, vfs.OS{}.SyncDir(d.join(manifestDir))); err != nil {
-		return fmt.Errorf("write backup %s: %w", b.ID, err)
+		return fmt.Errorf("write backup %s: %w", id, err)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"slices"
 	"testing"
@@ -42,21 +43,25 @@ func TestKeepForCountsBackFromTheNewestBackup(t *testing.T) {
 	}
 }
 
-func TestPrunedIDsAreThoseThatPruneHasRemoved(t *testing.T) {
+func TestPrunedBackupsAreThoseThatPruneHasRemoved(t *testing.T) {
 	d := newDir(t)
 	ids := commitOnDays(t, d, 1, 2, 3, 4)
+	want := Pruned{}
+	for _, id := range ids[:2] {
+		want[id] = must.Value(d.ReadManifest(id))(t).Sum()
+	}
 	for _, keep := range []int{3, 2} {
 		_, err := d.Prune(keep)
 		must.Succeed(t, errors.Join(err, d.Close())) // Close releases the lock for the next prune
 	}
-	must.Succeed(t, d.recordPruned(ids[2:3])) // a prune that was killed before it removed anything
+	must.Succeed(t, d.recordPruned(Pruned{ids[2]: ""})) // a prune that was killed before it removed anything
 	for _, file := range manifestFiles(ids[3]) {
 		must.Succeed(t, os.Remove(d.join(file)))
 	}
-	pruned, err := d.PrunedIDs()
+	pruned, err := d.Pruned()
 	must.Succeed(t, err)
-	if !slices.Equal(pruned, ids[:2]) {
-		t.Errorf("the pruned backups are %v, want %v", pruned, ids[:2])
+	if !maps.Equal(pruned, want) {
+		t.Errorf("the pruned backups are %v, want %v", pruned, want)
 	}
 }
 

@@ -1,7 +1,7 @@
 # The benchmarks. The Makefile includes this file.
 
 ##@ Benchmarks
-.PHONY: bench bench-full bench-rates bench-volumes bench-growth bench-start bench-parts bench-perftest bench-amqp10 bench-mqtt bench-groups
+.PHONY: bench bench-full bench-rates bench-volumes bench-growth bench-start bench-parts bench-perftest bench-amqp10 bench-mqtt bench-groups bench-offsite
 
 # Takes about an hour. Compares with RabbitMQ 3.13.7 and 4.2.5, which bench/peer/rabbitmq-cluster installs (micromamba) and starts;
 # BENCH_PEER= (empty) measures Warren alone. The clusters live in .warren/. Nothing else should run meanwhile. If a measurement fails, the
@@ -48,3 +48,9 @@ bench-mqtt: build ## measure MQTT beside RabbitMQ and Mosquitto (ALONE=1: withou
 
 bench-groups: ## measure groups beside RabbitMQ's hash exchange with single active consumers (ALONE=1: without RabbitMQ)
 	$(GO) test -tags compare -timeout 1h -count=1 -v -run 'TestGroup.*Figures' ./integration/compare
+
+# Needs three times the largest size on the disk of TMPDIR.
+GIGABYTES ?= 1 10
+bench-offsite: build bin/seaweedfs/bin/weed ## measure the push and the pull of backups beside rclone, and print a table (GIGABYTES=)
+	.ci/need rclone
+	GIGABYTES='$(GIGABYTES)' $(GO) test -tags compare -timeout 2h -count=1 -v -run TestOffsiteFigures ./integration/compare

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"maps"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -19,6 +20,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"warren/ctl/backup/offsite/offsitetest"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )
@@ -28,6 +30,7 @@ type backupPage struct {
 	t      *testing.T
 	root   string
 	blocks map[string][]string // by heading; what has run is deleted
+	env    []string            // further variables for the commands
 }
 
 func readBackupPage(t *testing.T) *backupPage { return readCommandsOf(t, "backup.md") }
@@ -37,7 +40,7 @@ func readCommandsOf(t *testing.T, page string) *backupPage {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &backupPage{t, t.TempDir(), map[string][]string{}}
+	p := &backupPage{t: t, root: t.TempDir(), blocks: map[string][]string{}}
 	heading, in := "", false
 	for line := range strings.SplitSeq(string(text), "\n") {
 		switch {
@@ -56,7 +59,9 @@ func readCommandsOf(t *testing.T, page string) *backupPage {
 func (p *backupPage) shell(c *cluster.Cluster, line string, status int) string {
 	p.t.Helper()
 	here := strings.NewReplacer("rabbit@host1", c.Name(1), "rabbit@new1", c.Name(1), " /backup/", " "+p.root+"/", " /mnt/", " "+p.root+"/")
-	cmd := c.Shell("bin/" + here.Replace(strings.TrimSuffix(line, " &&")))
+	programs := regexp.MustCompile(`(?m)^(warren|rabbitmq)`)
+	cmd := c.Shell(programs.ReplaceAllString(here.Replace(strings.TrimSuffix(line, " &&")), "bin/$1"))
+	cmd.Env = append(cmd.Env, p.env...)
 	out, _ := cmd.CombinedOutput()
 	if got := cmd.ProcessState.ExitCode(); got != status {
 		p.t.Fatalf("%s: exit status %d, want %d\n%s", line, got, status, out)
@@ -168,7 +173,12 @@ func TestBackupPageAsWritten(t *testing.T) {
 	harness.AwaitCopiesAt(t, old, 1, "orders", "both mirrors are synchronised", harness.InSync(2))
 	publishOrders(t, old, 1, 0, 20)
 	began := time.Now().Truncate(time.Second)
-	p.says(p.run(old, "Back up every night"), "is complete: 20 messages in 1 queues")
+	store := httptest.NewServer(offsitetest.New(t))
+	defer store.Close()
+	p.useStore(store.URL)
+	nightly := p.script("Back up every night")
+	p.says(p.shell(old, nightly, 0), "is complete: 20 messages in 1 queues", "s3://backups/warren has 1 backups", "Kept 1 backups")
+	p.says(p.run(old, "Get the backups from the bucket"), "\tcomplete\t", "No damage in 1 backups", "has 1 backups of the bucket")
 	p.says(p.run(old, "Prove that a backup works"), "works: a temporary node took its 20 messages", "No damage in 1 backups")
 	if at := lastBackupMetric(t, old, 2); at.Before(began) || at.After(time.Now()) {
 		t.Errorf("the metric says that the last backup was at %v", at)

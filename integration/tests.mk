@@ -11,7 +11,12 @@ bin/fixtures/installed: integration/testdata/fixtures/requirements.txt
 	$(@D)/bin/pip install -q --disable-pip-version-check -r $<
 	touch $@
 
-ci-test: build bin/fixtures/installed ## run the slower tests, of real processes and of the simulation (build tag ci)
+# The object store for the tests of backups. Debian has no package of it.
+bin/seaweedfs/bin/weed:
+	@command -v micromamba >/dev/null || { echo "Install micromamba first; it installs SeaweedFS from conda-forge." >&2; exit 1; }
+	micromamba create -y -q -p $(abspath bin/seaweedfs) -c conda-forge seaweedfs
+
+ci-test: build bin/fixtures/installed bin/seaweedfs/bin/weed ## run the slower tests, of real processes and of the simulation (build tag ci)
 	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp mosquitto_sub=mosquitto-clients promtool=prometheus /usr/sbin/haproxy=haproxy
 	/usr/bin/python3 -c "import pika" 2>/dev/null || .ci/need pika=python3-pika
 	/usr/bin/python3 -c "import proton" 2>/dev/null || .ci/need proton=python3-qpid-proton,libsasl2-modules

@@ -65,6 +65,9 @@ func TestChart(t *testing.T) {
 		"tls.secret=t,tls.only=true,service.type=LoadBalancer",
 		"mqtt.enabled=true,webMqtt.enabled=true,webMqtt.allowOrigins={https://a.example},tls.secret=t",
 		"backup.enabled=true,backup.rehearse=true,backup.dropLostQueues=true,backup.maxRate=50MB,backup.storageClass=slow,nodeSelector.a=b",
+		"backup.enabled=true,backup.keepFor=30d,backup.push.url=s3://b/w,backup.push.existingSecret=s,backup.push.encryptTo={age1a,age1b}," +
+			"backup.push.endpoint=https://s3.example,backup.push.region=r",
+		"backup.enabled=true,backup.push.url=s3://b/w,backup.push.useRole=true,backup.push.serviceAccount=backups",
 		"tls.secret=t,tls.only=true,config=heartbeat = 5,auth.existingSecret=mine,image.pullSecrets[0].name=x,nodeSelector.a=b," +
 			"tolerations[0].operator=Exists,service.annotations.a=b,podAnnotations.a=b,persistence.storageClass=fast",
 	} {

@@ -233,7 +233,7 @@ func (e *examination) checkBackups() {
 		f.Cause, f.Remedy = "Copies protect against a lost node, but not against a deleted queue or a lost site.", "Make one every night."
 	case age > oldBackup:
 		f.Kind, f.Severity, f.Summary = "backup_old", admin.SeverityWarning, "The last complete backup is "+admin.FormatDuration(age)+" old"
-		f.Cause, f.Remedy = "The job that makes backups has not run, or its backups were partial.", "Make one now, and read what it says."
+		f.Cause, f.Remedy = "The job that makes backups has not run, or its backups were partial or could not be uploaded.", "Make one now, and read what it says."
 	default:
 		return
 	}

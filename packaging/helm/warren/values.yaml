@@ -85,10 +85,23 @@ serviceMonitor:
   labels: {}
 
 backup:
-  # A CronJob that runs "warren backup create" and "prune" on a volume. Copy that elsewhere, or use a claim that is kept elsewhere.
+  # A CronJob that runs "warren backup create" and "prune" on a volume. Set push.url, or the backups do not leave that volume.
   enabled: false
   schedule: "30 2 * * *"
   keep: 7 # complete backups
+  keepFor: "" # also keep the backups that are at most this much older than the newest, such as 30d
+  # Upload each backup to a bucket (docs/reference/buckets.md).
+  push:
+    url: "" # such as s3://backups/warren
+    endpoint: "" # such as https://s3.example.com; by default Amazon's
+    region: "" # by default the store is asked
+    # Public keys of age. Without any, the bucket's readers can read all messages and the passwords of shovels.
+    encryptTo: []
+    # A secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+    existingSecret: ""
+    # Instead of that secret, use the cloud's role for the pod or its machine. serviceAccount names the account that has the role.
+    useRole: false
+    serviceAccount: ""
   # Also remove the last backup of a queue that was deleted with messages in it. For clusters whose durable queues come and go.
   dropLostQueues: false
   # Prove each backup with "warren backup rehearse". The pod then needs ephemeral storage for all messages, and more memory.

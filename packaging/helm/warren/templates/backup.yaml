@@ -1,6 +1,14 @@
 {{- if .Values.backup.enabled }}
 {{- $name := include "warren.name" . }}
 {{- $domain := printf "%s-nodes.%s.svc.%s" $name .Release.Namespace .Values.clusterDomain }}
+{{- /* The values of an older chart have no "push". */}}
+{{- $push := .Values.backup.push | default dict }}
+{{- if and $push.url (eq (empty $push.existingSecret) (empty $push.useRole)) }}
+{{- fail "backup.push.url needs either backup.push.existingSecret or backup.push.useRole" }}
+{{- end }}
+{{- if and (not $push.url) (or $push.encryptTo $push.existingSecret $push.useRole $push.endpoint) }}
+{{- fail "backup.push has no effect without backup.push.url" }}
+{{- end }}
 {{- if not .Values.backup.existingClaim }}
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -33,6 +41,16 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 3
+      {{- if $push.url }}
+      # 74 is a failed upload. Another attempt would make another backup, which would displace an older one.
+      podFailurePolicy:
+        rules:
+          - action: FailJob
+            onExitCodes:
+              containerName: prune
+              operator: In
+              values: [74]
+      {{- end }}
       template:
         {{- with include "warren.jobPodAnnotations" . }}
         metadata:
@@ -42,6 +60,9 @@ spec:
         spec:
           restartPolicy: Never
           automountServiceAccountToken: false
+          {{- with $push.serviceAccount }}
+          serviceAccountName: {{ quote . }}
+          {{- end }}
           {{- with include "warren.podSecurityContext" . }}
           securityContext:
             {{- . | nindent 12 }}
@@ -58,12 +79,13 @@ spec:
           tolerations:
             {{- toYaml . | nindent 12 }}
           {{- end }}
-          # Old backups are removed only after a complete new one, and after its rehearsal if there is one.
+          # Old backups are also pruned after a partial backup or a failed upload. The pod then ends with the exit status of "create".
           initContainers:
             - name: create
               command:
-                - warren
-                - backup
+                - sh
+                - -c
+                - warren backup create "$@"; echo $? > /status/create
                 - create
                 - --node=rabbit@{{ $name }}-0.{{ $domain }}
                 # Whichever node answers at the service's name will do.
@@ -71,17 +93,49 @@ spec:
                 {{- with .Values.backup.maxRate }}
                 - --max-rate={{ . }}
                 {{- end }}
+                {{- with $push.url }}
+                - {{ printf "--push=%s" . | quote }}
+                {{- end }}
+                {{- range $push.encryptTo }}
+                {{- if not (hasPrefix "age1" .) }}
+                {{- fail "backup.push.encryptTo takes public keys of age, which begin with age1" }}
+                {{- end }}
+                - {{ printf "--encrypt-to=%s" . | quote }}
+                {{- end }}
+                {{- if $push.useRole }}
+                - --use-role
+                {{- end }}
                 - /backup/warren
+              {{- with $push.existingSecret }}
+              envFrom:
+                - secretRef:
+                    name: {{ quote . }}
+              {{- end }}
               env:
                 - name: RABBITMQ_ERLANG_COOKIE
                   valueFrom:
                     secretKeyRef:
                       name: {{ include "warren.secret" . }}
                       key: cookie
+                {{- with $push.endpoint }}
+                - name: AWS_ENDPOINT_URL
+                  value: {{ quote . }}
+                {{- end }}
+                {{- with $push.region }}
+                - name: AWS_REGION
+                  value: {{ quote . }}
+                {{- end }}
               {{- include "warren.backupContainer" . | nindent 14 }}
             {{- if .Values.backup.rehearse }}
+            # A failed rehearsal prevents pruning, unless "create" has ended with 69, and so has made no complete backup that displaces another.
             - name: rehearse
-              command: ["warren", "backup", "rehearse", "--work-dir=/rehearsal", "/backup/warren"]
+              command:
+                - sh
+                - -c
+                - warren backup rehearse "$@" || { read -r status < /status/create && [ "$status" = 69 ]; }
+                - rehearse
+                - --work-dir=/rehearsal
+                - /backup/warren
               {{- include "warren.backupContainer" . | nindent 14 }}
                 - name: rehearsal
                   mountPath: /rehearsal
@@ -89,10 +143,14 @@ spec:
           containers:
             - name: prune
               command:
-                - warren
-                - backup
+                - sh
+                - -c
+                - warren backup prune "$@" && read -r status < /status/create && exit "$status"
                 - prune
                 - --keep={{ .Values.backup.keep }}
+                {{- with .Values.backup.keepFor }}
+                - --keep-for={{ . }}
+                {{- end }}
                 {{- if .Values.backup.dropLostQueues }}
                 - --drop-lost-queues
                 {{- end }}
@@ -102,6 +160,8 @@ spec:
             - name: backup
               persistentVolumeClaim:
                 claimName: {{ .Values.backup.existingClaim | default (printf "%s-backup" $name) }}
+            - name: status
+              emptyDir: {}
             {{- if .Values.backup.rehearse }}
             - name: rehearsal
               emptyDir: {}
@@ -120,4 +180,6 @@ securityContext:
 volumeMounts:
   - name: backup
     mountPath: /backup
+  - name: status
+    mountPath: /status
 {{- end }}

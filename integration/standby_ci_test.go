@@ -86,6 +86,37 @@ func (p *standbyPage) switchAsPlanned(l *jobLedger) (stopClients func()) {
 	return stopClients
 }
 
+// undoPurge restores a purged queue with the command that the status prints, and releases the messages with that of the page.
+func (p *standbyPage) undoPurge() {
+	const heading = "Get lost or purged messages back"
+	awaitStatus := func(what string, ok func(*standby.Status) bool) (s *standby.Status) {
+		cluster.Eventually(p.t, harness.Hang, what, func() bool {
+			s, _ = standby.ReadStatus(p.dir)
+			return s != nil && ok(s)
+		})
+		return s
+	}
+	harness.DeclareQueue(p.t, p.from.Cluster, 1, "orders")
+	publishOrders(p.t, p.from.Cluster, 1, 0, 3)
+	published := time.Now()
+	awaitStatus("a cut has the orders", func(s *standby.Status) bool { return s.Complete.Moment.After(published) })
+	p.from.Ctl(1, "purge_queue", "orders")
+	id := awaitStatus("the standby keeps the orders", func(s *standby.Status) bool { return len(s.Kept) > 0 }).Kept[0].Backup
+
+	lines := p.blocks[heading]
+	delete(p.blocks, heading)
+	status := p.shell(p.to.Cluster, strings.TrimPrefix(lines[0], "$ "), 0)
+	_, advice, _ := strings.Cut(status, "To restore them:\n  ")
+	restore, _, _ := strings.Cut(advice, "\n")
+	p.says(status, `keeps 3 messages of queue "orders"`)
+	p.says(p.shell(p.to.Cluster, restore, 0), "Restored 3 messages")
+	release, _, _ := strings.Cut(lines[len(lines)-1], " --id ")
+	p.says(p.shell(p.to.Cluster, release, 64), "either --id ID or --all")
+	p.says(p.shell(p.to.Cluster, release+" --id "+id, 0), `Removed 3 messages of queue "orders"`)
+	p.says(p.shell(p.to.Cluster, release+" --id "+id, 65), "has no kept messages with that ID")
+	p.from.Ctl(1, "delete_queue", "orders", "--for-good")
+}
+
 func (p *standbyPage) isSealed() {
 	p.says(p.shell(p.from.Cluster, "rabbitmqctl -n "+p.from.Name(2)+" cluster_status", 0), "The cluster is sealed", "has taken over")
 	for path, verb := range map[string]string{"health/checks/ready-to-serve-clients": "GET", "vhosts/new": "PUT"} {
@@ -115,6 +146,7 @@ func TestStandbyPageAsWritten(t *testing.T) {
 	if sumOfMetric(t, first.Cluster, 3, "warren_standby_age_seconds") == 0 {
 		t.Error("the metrics have no age")
 	}
+	there.undoPurge()
 	stopSecond := there.switchAsPlanned(l)
 	stopFirst()
 

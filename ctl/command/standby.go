@@ -51,7 +51,7 @@ func standbyCommand(env Env) *cli.Command {
 			sub("follow", "DIR", "keep DIR up to date with the primary, until it is stopped", standbyCall.follow, ofNode(
 				"the `NODE` of the primary to ask first", mapNode, quiet,
 				&cli.StringFlag{Name: "max-rate", Usage: "copy at most `BYTES` per second, such as 50MB"},
-				&cli.StringFlag{Name: "max-kept", Usage: "keep at most `BYTES` of lost, purged and deleted messages (default: half of the free space)"},
+				&cli.StringFlag{Name: "max-kept", Usage: "keep at most `BYTES` of lost, purged and deleted messages (default: a share of the free space)"},
 				&cli.DurationFlag{Name: "interval", Usage: "`TIME` from one cut to the next, from 1s to 1m", Value: standby.DefaultInterval})...),
 			sub("status", "DIR", "show the age of the last complete cut, and what a take-over would bring", standbyCall.status,
 				&cli.StringFlag{Name: "formatter", Usage: "json"}),

@@ -20,7 +20,7 @@ const keptShown = 20
 
 // sayKept describes the kept messages, each with the command that restores them. Lost messages come first, and then the newest.
 func (c standbyCall) sayKept(s *standby.Status) {
-	for _, text := range s.GivenUp {
+	for _, text := range s.RecentlyGivenUp() {
 		c.printInfo("Warning: %s", text)
 	}
 	if len(s.Kept) == 0 {

@@ -54,7 +54,7 @@ func statusFields(s *standby.Status) map[string]any {
 	fields := map[string]any{
 		"primary": s.Primary.Node, "following": s.Following, "taken_over": s.Takeover != nil && s.Takeover.Done,
 		"problems": append([]string{}, s.Troubles...), "notes": append([]string{}, s.Notes...), "complete": nil, "partial": nil,
-		"lost": lostIn(s.Takeover), "delay": s.Delay, "chosen": nil, "kept": keptFields(s.Kept), "given_up": append([]string{}, s.GivenUp...),
+		"lost": lostIn(s.Takeover), "delay": s.Delay, "chosen": nil, "kept": keptFields(s.Kept), "given_up": s.RecentlyGivenUp(),
 	}
 	for name, cut := range map[string]*standby.Cut{"complete": s.Complete, "partial": s.Partial} {
 		if cut != nil && cut == s.Chosen {

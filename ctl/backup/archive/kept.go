@@ -119,20 +119,36 @@ func (b *Backup) hasOnlyRemovals() bool {
 	return !slices.ContainsFunc(b.Queues, func(q Queue) bool { return !q.Kept.IsRemoval() })
 }
 
-// surplusParts chooses the parts to give up, so that the others take at most limit bytes. The oldest parts go first, but those with lost
-// messages only after all others, because the primary has nothing from which to bring them back. A part that exceeds the limit by itself
+// share is how many bytes all kept parts may take together. Beyond the first limit the parts with only purged and deleted messages go, and
+// beyond the second those with lost messages too.
+type share struct{ removals, losses int64 }
+
+// defaultShare is the share of the space that would be free without the kept parts. Lost messages get more than half, because a disk of twice
+// the backlog's size, which is enough for following, must be able to keep the whole backlog.
+func defaultShare(free int64) share { return share{removals: free / 2, losses: free / 10 * 9} }
+
+// limitFor returns the limit beyond which a part goes.
+func (s share) limitFor(p sizedPart) int64 {
+	if p.hasOnlyRemovals() {
+		return s.removals
+	}
+	return s.losses
+}
+
+// surplusParts chooses the parts to give up, so that the others fit into their share. The oldest parts go first, but those with lost
+// messages only after all others, because the primary has nothing from which to bring them back. A part that exceeds its limit by itself
 // goes without displacing another.
-func surplusParts(parts []sizedPart, limit int64) (surplus []*Backup) {
+func surplusParts(parts []sizedPart, s share) (surplus []*Backup) {
 	var total int64
 	var fitting []sizedPart
 	for _, p := range inOrderOfGivingUp(parts) {
-		if p.bytes > limit {
+		if p.bytes > s.limitFor(p) {
 			surplus = append(surplus, p.Backup)
 		} else {
 			fitting, total = append(fitting, p), total+p.bytes
 		}
 	}
-	for ; total > limit; fitting = fitting[1:] {
+	for ; len(fitting) > 0 && total > s.limitFor(fitting[0]); fitting = fitting[1:] {
 		surplus, total = append(surplus, fitting[0].Backup), total-fitting[0].bytes
 	}
 	for len(fitting) > MaxKeptParts {

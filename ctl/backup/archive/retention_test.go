@@ -200,8 +200,12 @@ func TestWhichPartsAreGivenUp(t *testing.T) {
 	}
 	parts := []sizedPart{part("4", "q", CausePurged, 100), part("3", "q", CauseDeleted, 10), part("2", "q", CausePurged, 10), part("1", "q", CauseLost, 90)}
 	for limit, want := range map[int64]string{210: "", 209: "2", 190: "2 3", 100: "2 3 4", 99: "4 2 3", 20: "4 1", 0: "2 3 4 1"} {
-		wantGone(fmt.Sprint("with a limit of ", limit), surplusParts(parts, limit), want)
+		wantGone(fmt.Sprint("with a limit of ", limit), surplusParts(parts, share{limit, limit}), want)
 	}
+	wantGone("with 440 bytes free", surplusParts(parts, defaultShare(440)), "")
+	wantGone("with 400 bytes free", surplusParts(parts, defaultShare(400)), "2")
+	wantGone("with 100 bytes free", surplusParts(parts, defaultShare(100)), "4 2 3")
+	wantGone("with 99 bytes free", surplusParts(parts, defaultShare(99)), "4 1")
 	wantGone("on a full disk", partsToMakeRoom(parts), "2 3 4")
 	wantGone("on a full disk with little else", partsToMakeRoom(parts[2:]), "2")
 	wantGone("on a full disk with nothing else", partsToMakeRoom(parts[3:]), "1")
@@ -209,5 +213,5 @@ func TestWhichPartsAreGivenUp(t *testing.T) {
 	for i := range MaxKeptParts - len(parts) + 1 {
 		parts = append(parts, part(fmt.Sprintf("5%03d", i), "busy", CausePurged, 1))
 	}
-	wantGone("with too many parts", surplusParts(parts, 1000), "5000")
+	wantGone("with too many parts", surplusParts(parts, share{1000, 1000}), "5000")
 }

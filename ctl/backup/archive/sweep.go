@@ -39,7 +39,7 @@ type SweepOptions struct {
 	// Now is the primary's time, and FatesOf asks the primary about queues.
 	Now     clock.Even
 	FatesOf func(context.Context, []*Queue) ([]admin.QueueFate, error)
-	// MaxBytes is the space that the kept parts may take. With nil, that is half of the space that would be free without them.
+	// MaxBytes is the space that the kept parts may take. With nil, that is a share of the free space; see defaultShare.
 	MaxBytes *int64
 	// Compact allows the copying of kept messages out of data files that are mostly dead.
 	Compact bool
@@ -215,10 +215,10 @@ func (s *Sweeper) chooseSurplus(d *Dir, cuts, parts []*Backup, o SweepOptions) (
 	for file := range filesOf(cuts) {
 		delete(sizes, file)
 	}
-	limit := int64(math.MaxInt64)
+	limits := share{math.MaxInt64, math.MaxInt64} // if the disk does not tell its size, only a full disk costs parts
 	var disk unix.Statfs_t
 	if o.MaxBytes != nil {
-		limit = *o.MaxBytes
+		limits = share{*o.MaxBytes, *o.MaxBytes}
 	} else if unix.Statfs(d.path, &disk) == nil && disk.Blocks > 0 {
 		free := int64(disk.Bavail) * int64(disk.Bsize)
 		for _, size := range sizes {
@@ -227,7 +227,7 @@ func (s *Sweeper) chooseSurplus(d *Dir, cuts, parts []*Backup, o SweepOptions) (
 		for _, part := range parts {
 			free += d.manifestBytes(part.ID)
 		}
-		limit = free / 2
+		limits = defaultShare(free)
 	}
 	var sized []sizedPart
 	for _, part := range parts {
@@ -244,7 +244,7 @@ func (s *Sweeper) chooseSurplus(d *Dir, cuts, parts []*Backup, o SweepOptions) (
 	if o.MakeRoom {
 		return partsToMakeRoom(sized), nil
 	}
-	return surplusParts(sized, limit), nil
+	return surplusParts(sized, limits), nil
 }
 
 // manifestBytes is the size of a backup's manifest files.

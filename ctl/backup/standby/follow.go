@@ -41,7 +41,7 @@ type FollowOptions struct {
 	Name             string
 	Source, MapNodes map[string]string
 	Interval         time.Duration
-	// MaxKept is how many bytes the kept parts may take. With nil, that is half of the space that would be free without them.
+	// MaxKept is how many bytes the kept parts may take. With nil, that is a share of the free space.
 	MaxKept *int64
 	// Print is called with a line for the operator when the standby's state changes.
 	Print func(text string)

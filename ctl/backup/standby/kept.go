@@ -18,9 +18,28 @@ import (
 const (
 	// maxGivenUp is how many entries Record.GivenUp has at most.
 	maxGivenUp = 5
+	// givenUpShownFor is how long the status shows such an entry.
+	givenUpShownFor = 7 * 24 * time.Hour
 	// maxKeptLines is how many of the newest kept parts the follower describes. It prints each line once, when the part is new.
 	maxKeptLines = 16
 )
+
+// Notice is a sentence about a single event.
+type Notice struct {
+	Time time.Time `json:"time"`
+	Text string    `json:"text"`
+}
+
+// RecentlyGivenUp describes the kept parts that were removed before their time in the last week.
+func (r *Record) RecentlyGivenUp() []string {
+	texts := []string{}
+	for _, n := range r.GivenUp {
+		if time.Since(n.Time) < givenUpShownFor {
+			texts = append(texts, fmt.Sprintf("at %s %s", n.Time.UTC().Format(time.RFC3339), n.Text))
+		}
+	}
+	return texts
+}
 
 // KeptQueue describes the messages of one queue in a kept part.
 type KeptQueue struct {
@@ -109,15 +128,16 @@ func (k *cutWriter) recordGivenUp(r archive.SweepResult, diskFull bool) {
 	if diskFull {
 		reason = "the disk was full"
 	}
-	now := time.Now().UTC().Format(time.RFC3339)
+	var texts []string
 	for _, err := range r.Unreadable {
-		k.GivenUp = append(k.GivenUp, fmt.Sprintf("at %s the standby removed a damaged backup: %v", now, err))
+		texts = append(texts, fmt.Sprintf("the standby removed a damaged backup: %v", err))
 	}
 	for _, part := range r.GivenUp {
-		k.GivenUp = append(k.GivenUp, fmt.Sprintf("at %s the standby gave up %s, because %s", now, describePart(part), reason))
+		texts = append(texts, fmt.Sprintf("the standby gave up %s, because %s", describePart(part), reason))
 	}
-	for _, text := range k.GivenUp[len(k.GivenUp)-len(r.GivenUp)-len(r.Unreadable):] {
+	for _, text := range texts {
 		k.tell("Warning: " + text)
+		k.GivenUp = append(k.GivenUp, Notice{time.Now(), text})
 	}
 	k.GivenUp = k.GivenUp[max(0, len(k.GivenUp)-maxGivenUp):]
 	_ = k.save() // the next round saves the record again, and reports a failing disk
@@ -152,7 +172,7 @@ func readKept(dir *archive.Dir, r *Record) (kept []KeptQueue, _ error) {
 }
 
 // Release removes the kept part with this ID from a standby's directory, and describes what it has removed. With an empty id it removes all
-// kept parts, and clears Record.GivenUp. A running follower pauses meanwhile. Errors: those of Read, and archive.ErrNotKept.
+// kept parts. A running follower pauses meanwhile. Errors: those of Read, and archive.ErrNotKept.
 func Release(ctx context.Context, path, id string) (released []KeptQueue, _ error) {
 	if _, err := Read(path); err != nil {
 		return nil, err
@@ -162,24 +182,17 @@ func Release(ctx context.Context, path, id string) (released []KeptQueue, _ erro
 		return nil, err
 	}
 	defer held.Close()
-	var k cutWriter
-	if k.dir, err = takeFromFollower(ctx, path); err != nil {
+	dir, err := takeFromFollower(ctx, path)
+	if err != nil {
 		return nil, err
 	}
-	defer k.close()
-	if k.Record, err = Read(path); err != nil {
-		return nil, err
-	}
-	parts, err := k.dir.Release(id)
+	defer dir.Close()
+	parts, err := dir.Release(id)
 	if err != nil {
 		return nil, err
 	}
 	for _, part := range parts {
-		released = append(released, keptQueues(part, k.KeepDeleted)...)
+		released = append(released, keptQueues(part, 0)...)
 	}
-	if id == "" && len(k.GivenUp) > 0 {
-		k.GivenUp = nil
-		err = k.save()
-	}
-	return released, err
+	return released, nil
 }

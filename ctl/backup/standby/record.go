@@ -64,7 +64,7 @@ type Record struct {
 	KeepDeleted time.Duration `json:"keep_deleted_ns,omitempty"`
 	// MaxKept is FollowOptions.MaxKept. GivenUp describes the last few kept parts that were removed before their time.
 	MaxKept *int64   `json:"max_kept,omitempty"`
-	GivenUp []string `json:"given_up,omitempty"`
+	GivenUp []Notice `json:"given_up,omitempty"`
 
 	Takeover *Takeover `json:"takeover,omitempty"`
 }

@@ -14,8 +14,10 @@ type UnsettledDelivery struct {
 type Deliveries struct {
 	entries []UnsettledDelivery
 	holes   int
-	last    uint64 // the highest tag
-	marks   []mark // by ascending time and tag; see overdue.go
+	// settledBefore is an index before which all entries are holes, so that an acknowledgement with multiple need not visit them again.
+	settledBefore int
+	last          uint64 // the highest tag
+	marks         []mark // by ascending time and tag; see overdue.go
 }
 
 // Add records a delivery, whose tag must be higher than all earlier ones.
@@ -51,7 +53,7 @@ func (u *Deliveries) Take(tag uint64, multiple bool, out []UnsettledDelivery) ([
 	}
 	first := last
 	if multiple {
-		first = 0
+		first, u.settledBefore = u.settledBefore, last+1
 	}
 	for i := first; i <= last; i++ {
 		if e := &u.entries[i]; !e.settled {
@@ -72,13 +74,13 @@ func (u *Deliveries) PutBack(es []UnsettledDelivery) {
 		}
 	}
 	sort.Slice(es, func(i, j int) bool { return es[i].Tag < es[j].Tag })
-	u.entries, u.holes = es, 0
+	u.setEntries(es)
 }
 
 // compact removes the holes if all entries are holes, or if there are at least 32 and they make up half of the entries.
 func (u *Deliveries) compact() {
 	if u.holes == len(u.entries) {
-		u.entries, u.holes = u.entries[:0], 0
+		u.setEntries(u.entries[:0])
 		return
 	}
 	if u.holes < 32 || u.holes*2 < len(u.entries) {
@@ -91,5 +93,10 @@ func (u *Deliveries) compact() {
 		}
 	}
 	clear(u.entries[len(kept):])
-	u.entries, u.holes = kept, 0
+	u.setEntries(kept)
+}
+
+// setEntries replaces the entries with a list that has no holes.
+func (u *Deliveries) setEntries(entries []UnsettledDelivery) {
+	u.entries, u.holes, u.settledBefore = entries, 0, 0
 }

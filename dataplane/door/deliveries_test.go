@@ -69,3 +69,15 @@ func TestUnackedStaysSmallBehindAnOldOne(t *testing.T) {
 		t.Errorf("%d waiting in %d slots", u.Len(), cap(u.entries))
 	}
 }
+
+func TestAcknowledgementWithMultipleBeginsWhereTheLastOneEnded(t *testing.T) {
+	var u Deliveries
+	for tag := range uint64(1000) {
+		u.Add(tag+1, Token{})
+	}
+	for tag := range uint64(1000) {
+		if taken, _ := u.Take(tag+1, true, nil); len(taken) != 1 || u.settledBefore != u.holes {
+			t.Fatalf("tag %d takes %d deliveries, and the next one skips %d of %d holes", tag+1, len(taken), u.settledBefore, u.holes)
+		}
+	}
+}

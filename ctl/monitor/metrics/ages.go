@@ -15,15 +15,15 @@ var ageMetric = metric[info.Queue]{
 }
 
 // sendAges sends the age of each queue's oldest message. The aggregated endpoint gets the greatest age, because a sum would mean nothing.
-func (c *collector) sendAges(all []info.Queue, of func(*info.Queue) labels) {
+func (c *collector) sendAges(all []*info.Queue, of func(*info.Queue) labels) {
 	if c.perObject {
-		known := slices.DeleteFunc(slices.Clone(all), func(q info.Queue) bool { _, known := q.Age(); return !known })
+		known := slices.DeleteFunc(slices.Clone(all), func(q *info.Queue) bool { _, known := q.Age(); return !known })
 		sendObjects(c, "warren_", []metric[info.Queue]{ageMetric}, known, of)
 		return
 	}
 	greatest := 0.0
-	for i := range all {
-		if q := &all[i]; q.Type != "stream" && !state.IsHoldingQueue(q.Name) {
+	for _, q := range all {
+		if q.Type != "stream" && !state.IsHoldingQueue(q.Name) {
 			greatest = max(greatest, ageMetric.of(q))
 		}
 	}

@@ -12,10 +12,10 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// scrapeOf scrapes a node of a cluster in which "leader" and "follower" run and "dead" does not.
-func scrapeOf(self, path string, queues ...info.Queue) string {
+// nodeWith returns a node of a cluster in which "leader" and "follower" run and "dead" does not.
+func nodeWith(self string, queues []info.Queue) admin.Node {
 	nodes := []info.Node{{Name: "leader", Status: "running", Leader: true}, {Name: "follower", Status: "running"}, {Name: "dead", Status: "down"}}
-	n := admin.NewHandlers(nil, withoutFaults(), []admin.Handler{
+	return admin.NewHandlers(nil, withoutFaults(), []admin.Handler{
 		admin.HandleQuery(admin.Activity, func(context.Context, admin.None) (a admin.NodeActivity, _ error) { return a, nil }),
 		admin.HandleQuery(admin.Status, func(context.Context, admin.None) (admin.NodeStatus, error) { return admin.NodeStatus{Name: self}, nil }),
 		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) {
@@ -34,7 +34,10 @@ func scrapeOf(self, path string, queues ...info.Queue) string {
 			return found, nil
 		}),
 	})
-	w := httptest.NewRecorder()
+}
+
+func scrapeOf(self, path string, queues ...info.Queue) string {
+	n, w := nodeWith(self, queues), httptest.NewRecorder()
 	New(config.Default().Prometheus, n, NodeInfo{Node: self}, slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 	return w.Body.String()
 }

@@ -35,13 +35,13 @@ var (
 )
 
 // sendBacklogs sends the metrics of stuck consumers, paused queues and the age of troublesome backlogs. of returns a queue's labels.
-func (c *collector) sendBacklogs(queues []info.Queue, of func(*info.Queue) labels) {
+func (c *collector) sendBacklogs(queues []*info.Queue, of func(*info.Queue) labels) {
 	if !c.wants(backlogFamily) {
 		return
 	}
 	all, greatest := make([]analysedQueue, len(queues)), 0.0
 	for i := range queues {
-		q := &queues[i]
+		q := queues[i]
 		all[i].Queue = q
 		facts := why.Queue{Name: q.Name, Stream: q.Type == "stream", Paused: q.Paused, Figures: q.Figures}
 		// The metrics name no clients, so the analysis gets an empty description of each.
@@ -57,12 +57,12 @@ func (c *collector) sendBacklogs(queues []info.Queue, of func(*info.Queue) label
 	} else {
 		c.sendAs("warren_"+backlogAgeMetric.name, backlogAgeMetric.help, greatest, nil)
 	}
-	sendObjects(c, "warren_", metrics, all, func(q *analysedQueue) labels { return of(q.Queue) })
+	sendObjects(c, "warren_", metrics, pointersTo(all), func(q *analysedQueue) labels { return of(q.Queue) })
 }
 
 // sendVHostUsage sends how many bytes each virtual host uses. The metrics of quotas have the vhost label even at the aggregated endpoint, since an
 // alert must name its tenant.
-func (c *collector) sendVHostUsage(vhosts []info.VHost, queues []info.Queue) {
+func (c *collector) sendVHostUsage(vhosts []info.VHost, queues []*info.Queue) {
 	if !c.wants(backlogFamily) {
 		return
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // seriesCost is about how many bytes of memory one series needs until the response is sent.
-const seriesCost = 300
+const seriesCost = 100
 
 // clientCounts holds the metrics of a node's connections and channels. Their descriptions are counted as they arrive and then dropped,
 // since a node near its memory limit cannot keep those of many clients.

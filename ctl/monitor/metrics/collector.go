@@ -142,13 +142,13 @@ func (c *collector) sendIdentity(a admin.NodeActivity) {
 }
 
 // sendObjects sends metrics for a list of objects: a series for each object with the labels that of returns, or one sum, as the request asks.
-func sendObjects[T any](c *collector, prefix string, metrics []metric[T], all []T, of func(*T) labels) {
+func sendObjects[T any](c *collector, prefix string, metrics []metric[T], all []*T, of func(*T) labels) {
 	metrics = slices.DeleteFunc(slices.Clone(metrics), func(m metric[T]) bool { return !c.wants(m.family) })
 	if !c.perObject {
 		for _, m := range metrics {
 			sum := 0.0
 			for i := range all {
-				sum += m.of(&all[i])
+				sum += m.of(all[i])
 			}
 			c.sendAs(prefix+m.name, m.help, sum, nil)
 		}
@@ -159,18 +159,27 @@ func sendObjects[T any](c *collector, prefix string, metrics []metric[T], all []
 	}
 	names := make([]labels, len(all))
 	for i := range all {
-		names[i] = of(&all[i])
+		names[i] = of(all[i])
 	}
 	for _, m := range metrics {
-		c.found.series(prefix+m.name, m.help, len(all), func(i int) (float64, labels) { return m.of(&all[i]), names[i] })
+		c.found.series(prefix+m.name, m.help, len(all), func(i int) (float64, labels) { return m.of(all[i]), names[i] })
 	}
+}
+
+// pointersTo returns the addresses of a slice's elements. The descriptions of objects are large, so lists of them are filtered as pointers.
+func pointersTo[T any](objects []T) []*T {
+	pointers := make([]*T, len(objects))
+	for i := range objects {
+		pointers[i] = &objects[i]
+	}
+	return pointers
 }
 
 // sendCounters is sendObjects for counters. A sum over the objects would fall whenever an object ends, which Prometheus takes for a
 // restart. So total stands in for the sum: it holds what the node has counted for all objects, past and present.
-func sendCounters[T any](c *collector, prefix string, metrics []metric[T], all []T, total T, of func(*T) labels) {
+func sendCounters[T any](c *collector, prefix string, metrics []metric[T], all []*T, total T, of func(*T) labels) {
 	if !c.perObject {
-		all = []T{total}
+		all = []*T{&total}
 	}
 	sendObjects(c, prefix, metrics, all, of)
 }
@@ -191,88 +200,4 @@ func (c *collector) sendLogins() error {
 		c.send("auth_attempts_failed_total", "Logins that failed", float64(l.Failed), protocol)
 	}
 	return nil
-}
-
-// queues sends the metrics of the queues whose masters are on this node.
-func (c *collector) queues(f *figures) error {
-	if !slices.ContainsFunc(queueMetrics, func(m metric[info.Queue]) bool { return c.wants(m.family) }) && !c.wants("queue_mirrors") &&
-		!c.wantsQueueTraffic() {
-		return nil
-	}
-	if !f.hasMetadata() {
-		return nil
-	}
-	vhosts, err := admin.ListVHosts.All(c.ctx, c.node, admin.None{})
-	if err != nil && admin.CodeOf(err) != admin.CodeUnavailable { // a node that is starting has no masters
-		return err
-	}
-	var all, orphans []info.Queue
-	for _, v := range vhosts {
-		if !c.wantsVHost(v.Name) {
-			continue
-		}
-		some, err := admin.ListQueues.All(c.ctx, c.node, admin.QueueQuery{VHost: v.Name, Local: true, Figures: true})
-		if err != nil && admin.CodeOf(err) != admin.CodeTimeout { // queues that do not answer are counted as such
-			return err
-		}
-		all = append(all, some...)
-		if some, err = c.orphans(f, v.Name); err != nil {
-			return err
-		}
-		orphans = append(orphans, some...)
-	}
-	of := func(q *info.Queue) labels { return label("queue", q.Name, "vhost", q.VHost) }
-	measured := slices.DeleteFunc(slices.Clone(all), func(q info.Queue) bool { return !q.Known }) // the queues whose masters have reported figures
-	sendObjects(c, c.prefix(), queueMetrics, measured, of)
-	sendObjects(c, "warren_", mirrorMetrics, all, of)
-	sendObjects(c, "warren_", outageMetrics, append(all, orphans...), of)
-	sendObjects(c, "warren_", unmeasuredMetrics, append(all, orphans...), of)
-	sendCounters(c, "warren_", discardMetrics, measured, info.Queue{Figures: info.Figures{Discarded: f.Discards}}, of)
-	c.sendQueueTraffic(measured, f.Streams)
-	c.sendWorstOfMirrors(all, of)
-	c.sendAges(measured, of)
-	c.sendBacklogs(measured, of)
-	c.sendFailures(measured, of)
-	c.sendVHostUsage(vhosts, measured)
-	c.sendRetained(measured)
-	if c.perObject {
-		sendObjects(c, c.prefix(), headMetrics, slices.DeleteFunc(all, func(q info.Queue) bool { return q.HeadTimestamp == 0 }), of)
-	}
-	return nil
-}
-
-// orphans returns the queues whose master's node is not running. Only one node reports them, so that a sum over the nodes counts each once:
-// the leader of the metadata or, without a majority, the first node that still runs.
-func (c *collector) orphans(f *figures, vhost string) ([]info.Queue, error) {
-	first := slices.IndexFunc(f.cluster.Nodes, info.Node.Running)
-	standsIn := f.cluster.Knowledge.Stale && first >= 0 && f.cluster.Nodes[first].Name == f.cluster.Node
-	if !f.leads() && !standsIn {
-		return nil, nil
-	}
-	// Offline lists only the queues that are down. While a node is unreachable, its queues may still count as running, so all queues are
-	// listed.
-	queues, err := admin.ListQueues.All(c.ctx, c.node, admin.QueueQuery{VHost: vhost, Offline: len(f.cluster.Knowledge.Unreachable) == 0})
-	return slices.DeleteFunc(queues, func(q info.Queue) bool {
-		return q.Node == f.cluster.Node || // already counted as a local queue, whatever this node's state
-			slices.ContainsFunc(f.cluster.Nodes, func(n info.Node) bool { return n.Name == q.Node && n.Running() })
-	}), err
-}
-
-// sendWorstOfMirrors sends the metrics in worstOfMirrors: for each mirrored queue, or only the greatest value among all queues.
-func (c *collector) sendWorstOfMirrors(all []info.Queue, of func(*info.Queue) labels) {
-	if c.perObject {
-		mirrored := slices.DeleteFunc(slices.Clone(all), func(q info.Queue) bool { return !q.Mirrored })
-		sendObjects(c, "warren_", worstOfMirrors, mirrored, of)
-		return
-	}
-	for _, m := range worstOfMirrors {
-		if !c.wants(m.family) {
-			continue
-		}
-		greatest := 0.0
-		for i := range all {
-			greatest = max(greatest, m.of(&all[i]))
-		}
-		c.sendAs("warren_"+m.name, m.help, greatest, nil)
-	}
 }

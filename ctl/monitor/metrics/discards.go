@@ -47,5 +47,5 @@ func (c *collector) exchanges(f *figures) {
 		return !t.OfExchange || len(c.vhosts) > 0 && !slices.Contains(c.vhosts, t.VHost)
 	})
 	of := func(t *info.Traffic) labels { return label("exchange", t.Exchange, "vhost", t.VHost) }
-	sendCounters(c, "warren_", exchangeMetrics, exchanges, info.Traffic{Messages: f.Total}, of)
+	sendCounters(c, "warren_", exchangeMetrics, pointersTo(exchanges), info.Traffic{Messages: f.Total}, of)
 }

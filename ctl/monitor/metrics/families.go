@@ -1,7 +1,6 @@
 package metrics
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -44,7 +43,27 @@ func validText(name string) string {
 
 // families holds the metrics of one response, by name. A family here is Prometheus's term for all series of one metric, not a group that
 // /metrics/detailed selects. The metrics do not go through the client library's registry (docs/decisions/0005-metrics.md).
-type families map[string]*dto.MetricFamily
+type families map[string]*family
+
+// family is one metric. Its gauges or counters are kept as samples until the family is written, since the encoder's form of a series takes
+// several times the memory. A histogram has few series, which are in encoded.Metric from the start.
+type family struct {
+	encoded *dto.MetricFamily
+	samples []sample
+}
+
+type sample struct {
+	value  float64
+	labels labels
+}
+
+// named returns the family with a name, which it adds if necessary.
+func (f families) named(name, help string, kind dto.MetricType) *family {
+	if f[name] == nil {
+		f[name] = &family{encoded: &dto.MetricFamily{Name: &name, Help: &help, Type: &kind}}
+	}
+	return f[name]
+}
 
 // series adds n series to the family called name. set returns the value and labels of each. The family is a counter if its name ends in
 // _total, and a gauge otherwise.
@@ -52,35 +71,36 @@ func (f families) series(name, help string, n int, set func(i int) (float64, lab
 	if n == 0 { // a family without series cannot be written
 		return
 	}
-	family := f[name]
-	if family == nil {
-		kind := dto.MetricType_GAUGE
-		if strings.HasSuffix(name, "_total") {
-			kind = dto.MetricType_COUNTER
-		}
-		family = &dto.MetricFamily{Name: &name, Help: &help, Type: &kind}
-		f[name] = family
+	kind := dto.MetricType_GAUGE
+	if strings.HasSuffix(name, "_total") {
+		kind = dto.MetricType_COUNTER
 	}
-	all := make([]struct {
-		metric  dto.Metric
-		gauge   dto.Gauge
-		counter dto.Counter
-		value   float64
-	}, n)
-	family.Metric = slices.Grow(family.Metric, n)
-	for i := range all {
-		one := &all[i]
-		one.value, one.metric.Label = set(i)
-		if *family.Type == dto.MetricType_COUNTER {
-			one.counter.Value, one.metric.Counter = &one.value, &one.counter
-		} else {
-			one.gauge.Value, one.metric.Gauge = &one.value, &one.gauge
-		}
-		family.Metric = append(family.Metric, &one.metric)
+	to := f.named(name, help, kind)
+	to.samples = slices.Grow(to.samples, n)
+	for i := range n {
+		value, l := set(i)
+		to.samples = append(to.samples, sample{value, l})
 	}
 }
 
-// sorted returns the families by name.
-func (f families) sorted() []*dto.MetricFamily {
-	return slices.SortedFunc(maps.Values(f), func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
+// encodable yields the families by name, in the encoder's form, and removes them. They share their memory, so each is valid only until the next.
+func (f families) encodable(yield func(*dto.MetricFamily) bool) {
+	var metrics []*dto.Metric
+	for _, name := range slices.Sorted(maps.Keys(f)) {
+		one := f[name]
+		delete(f, name)
+		for len(metrics) < len(one.samples) {
+			metrics = append(metrics, &dto.Metric{Gauge: &dto.Gauge{}, Counter: &dto.Counter{}}) // the family's type selects one of the two
+		}
+		for i := range one.samples {
+			m, s := metrics[i], &one.samples[i]
+			m.Label, m.Gauge.Value, m.Counter.Value = s.labels, &s.value, &s.value
+		}
+		if len(one.samples) > 0 {
+			one.encoded.Metric = metrics[:len(one.samples)]
+		}
+		if !yield(one.encoded) {
+			return
+		}
+	}
 }

@@ -42,12 +42,12 @@ func (c *collector) sendMQTT(f *figures) {
 
 // sendRetained sends the number and size of retained MQTT messages, which each virtual host keeps in an internal queue. They are never summed
 // up, since the limits apply to each virtual host.
-func (c *collector) sendRetained(queues []info.Queue) {
+func (c *collector) sendRetained(queues []*info.Queue) {
 	if !c.wants("queue_coarse_metrics") {
 		return
 	}
-	for i := range queues {
-		if q := &queues[i]; q.Name == state.RetainedTable {
+	for _, q := range queues {
+		if q.Name == state.RetainedTable {
 			vhost := label("vhost", q.VHost)
 			c.sendAs("warren_mqtt_retained_messages", "Retained messages, from the node with their master", float64(q.MessagesReady), vhost)
 			c.sendAs("warren_mqtt_retained_bytes", "Size of their payloads", float64(q.MessageBytesReady), vhost)

@@ -26,7 +26,7 @@ func (c *collector) answer(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (c *collector) write(w io.Writer) error {
-	for _, family := range c.found.sorted() {
+	for family := range c.found.encodable {
 		if _, err := expfmt.MetricFamilyToText(w, family); err != nil {
 			return fmt.Errorf("write %s: %w", family.GetName(), err)
 		}

@@ -152,7 +152,7 @@ func (c *collector) traffic(f *figures) {
 	}
 	// The list has entries for exchanges too. Only those for whole virtual hosts are sent.
 	vhosts := slices.DeleteFunc(slices.Clone(f.Traffic), func(t info.Traffic) bool { return t.OfExchange })
-	sendCounters(c, c.prefix(), metrics, vhosts, info.Traffic{Messages: f.Total}, func(t *info.Traffic) labels { return label("vhost", t.VHost) })
+	sendCounters(c, c.prefix(), metrics, pointersTo(vhosts), info.Traffic{Messages: f.Total}, func(t *info.Traffic) labels { return label("vhost", t.VHost) })
 }
 
 // wantsQueueTraffic says whether sendQueueTraffic sends anything.
@@ -161,7 +161,7 @@ func (c *collector) wantsQueueTraffic() bool {
 }
 
 // sendQueueTraffic sends the message counters of each queue whose master is on this node. A stream's readers are counted on their own nodes.
-func (c *collector) sendQueueTraffic(queues []info.Queue, streams []info.QueueTraffic) {
+func (c *collector) sendQueueTraffic(queues []*info.Queue, streams []info.QueueTraffic) {
 	if !c.wantsQueueTraffic() {
 		return
 	}
@@ -181,7 +181,7 @@ func (c *collector) sendQueueTraffic(queues []info.Queue, streams []info.QueueTr
 		count := func(t *info.QueueTraffic) float64 { return float64(t.Messages.Count(d.of...)) }
 		metrics = append(metrics, metric[info.QueueTraffic]{"channel_queue_metrics", d.name, d.help, count})
 	}
-	sendObjects(c, c.prefix(), metrics, all, func(t *info.QueueTraffic) labels { return label("queue", t.Name, "vhost", t.VHost) })
+	sendObjects(c, c.prefix(), metrics, pointersTo(all), func(t *info.QueueTraffic) labels { return label("queue", t.Name, "vhost", t.VHost) })
 	stored := func(q *info.Queue) float64 { return float64(q.MessageStats.Count(info.Published)) }
 	sendObjects(c, c.prefix(), []metric[info.Queue]{{"channel_queue_exchange_metrics", "queue_messages_published_total", routedHelp, stored}},
 		queues, func(q *info.Queue) labels { return label("queue", q.Name, "queue_vhost", q.VHost, "vhost", q.VHost) })

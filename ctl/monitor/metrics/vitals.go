@@ -37,16 +37,14 @@ func (c *collector) vitals(t *vitals.Totals) {
 
 // histogram adds one series to a family of histograms.
 func (f families) histogram(name, help string, h vitals.Histogram, l labels) {
-	if f[name] == nil {
-		f[name] = &dto.MetricFamily{Name: &name, Help: &help, Type: dto.MetricType_HISTOGRAM.Enum()}
-	}
 	out := &dto.Histogram{SampleCount: &h.Count, SampleSum: &h.Seconds}
 	var upTo uint64
 	for i, bound := range vitals.Bounds {
 		upTo += h.Buckets[i]
 		out.Bucket = append(out.Bucket, &dto.Bucket{UpperBound: new(bound.Seconds()), CumulativeCount: new(upTo)})
 	}
-	f[name].Metric = append(f[name].Metric, &dto.Metric{Label: l, Histogram: out})
+	to := f.named(name, help, dto.MetricType_HISTOGRAM).encoded
+	to.Metric = append(to.Metric, &dto.Metric{Label: l, Histogram: out})
 }
 
 // maxFailingQueues limits how many queues each metric of failureMetrics names at the aggregated endpoint.
@@ -72,15 +70,15 @@ var failureMetrics = []metric[info.Queue]{
 }
 
 // sendFailures sends the metrics of failureMetrics for the queues whose values are not 0.
-func (c *collector) sendFailures(queues []info.Queue, of func(*info.Queue) labels) {
+func (c *collector) sendFailures(queues []*info.Queue, of func(*info.Queue) labels) {
 	if !c.wants(backlogFamily) {
 		return
 	}
 	for _, m := range failureMetrics {
 		named := 0
 		for i := 0; i < len(queues) && (c.perObject || named < maxFailingQueues); i++ {
-			if value := m.of(&queues[i]); value != 0 {
-				c.sendAs("warren_"+m.name, m.help, value, of(&queues[i]))
+			if value := m.of(queues[i]); value != 0 {
+				c.sendAs("warren_"+m.name, m.help, value, of(queues[i]))
 				named++
 			}
 		}

@@ -3,6 +3,8 @@ package policy
 import (
 	"errors"
 	"fmt"
+	"regexp"
+	"strings"
 
 	"github.com/dlclark/regexp2"
 
@@ -39,6 +41,7 @@ func (memoryError) Unwrap() error { return ErrTimeout }
 type Matcher struct {
 	pattern string
 	re      *regexp2.Regexp
+	prefix  string // see requiredPrefix
 	// onBytes: re matches the bytes of a name, not its characters.
 	onBytes bool
 	// translation is zero for a pattern that an older version has stored in regexp2's own dialect (legacyMatcher).
@@ -65,11 +68,27 @@ func compilePattern(pattern string) (*Matcher, *pcre.Error) {
 		return nil, &pcre.Error{Text: "the pattern is not supported"}
 	}
 	re.MatchTimeout = MatchTimeout
-	return &Matcher{pattern: pattern, re: re, onBytes: true, translation: translation}, nil
+	return &Matcher{pattern: pattern, re: re, prefix: requiredPrefix(pattern), onBytes: true, translation: translation}, nil
+}
+
+// plainStart finds the plain characters after a leading ^ in a pattern without alternatives. The last one is left out, because a quantifier
+// may follow it.
+var plainStart = regexp.MustCompile(`^\^([\w-]*)[\w-][^|]*$`)
+
+// requiredPrefix returns a text with which every name that matches a pattern begins. A site with a policy for each queue has thousands of
+// such patterns, and comparing the prefix is much cheaper than running one.
+func requiredPrefix(pattern string) string {
+	if found := plainStart.FindStringSubmatch(pattern); found != nil {
+		return found[1]
+	}
+	return ""
 }
 
 // Match says whether the pattern is found in the name. ErrTimeout if that takes too long, or could take too much memory.
 func (m *Matcher) Match(name string) (bool, error) {
+	if !strings.HasPrefix(name, m.prefix) {
+		return false, nil
+	}
 	frames := m.translation.Frames(len(name)) // an estimate of the size of the backtracking stack
 	if !pcre.FitsMemoryLimit(frames) {
 		return false, memoryError{m.pattern, len(name)}

@@ -81,9 +81,8 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 	o.Node, o.Hash, o.Defaults = sessions.DeclareNode(), configured.Hasher(a.cfg.Config), configured.Defaults(a.cfg.Config)
 	o.KeepProtected = rights.FromContext(ctx) != nil // a user of the HTTP API may not change protected users
 	for attempt := 1; ; attempt++ {
-		var now *state.Image
-		var vhosts []*state.Vhost
-		a.n.View(func(s *state.State) { now, vhosts = s.Image(), s.Vhosts() })
+		var now *state.State
+		a.n.View(func(s *state.State) { now = s.Clone() })
 		r := check.File(all, now, o)
 		err := ctx.Err()
 		if err == nil && o.Interrupted != nil {
@@ -108,7 +107,7 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 		switch {
 		case err == nil:
 			r.Report.Imported = true
-			return r, a.grantCreator(ctx, vhosts, r.Commands)
+			return r, a.grantCreator(ctx, now, r.Commands)
 		case errors.As(err, &refused) && refused.Code != state.CodePattern && attempt < importAttempts:
 			continue // the metadata have changed since the check
 		case errors.As(err, new(*proposer.LaggingError)):
@@ -144,21 +143,20 @@ func (a definitionAdmin) importDefinitions(ctx context.Context, all []admin.Defi
 
 // grantCreator gives a user of the HTTP API all permissions in the virtual hosts that the executed commands have created, unless the user
 // already has permissions there. before lists the virtual hosts that existed earlier.
-func (a definitionAdmin) grantCreator(ctx context.Context, before []*state.Vhost, executed []state.Command) error {
+func (a definitionAdmin) grantCreator(ctx context.Context, before *state.State, executed []state.Command) error {
 	by := rights.FromContext(ctx)
 	// A user whose permissions are not in the metadata (not IsInternal) is not the cluster's user of the same name, and gets no grant.
 	if by == nil || !by.IsInternal() {
 		return nil
 	}
-	existed := make(map[string]bool, len(before))
-	for _, v := range before {
-		existed[v.Name] = true
-	}
 	var grants []state.Command
 	a.n.View(func(s *state.State) {
 		for _, cmd := range executed {
 			v, ok := cmd.(*state.PutVhost)
-			if !ok || existed[v.Name] {
+			if !ok {
+				continue
+			}
+			if _, existed := before.Vhost(v.Name); existed {
 				continue
 			}
 			all := state.Permission{User: by.User().Name, Vhost: v.Name, Configure: ".*", Write: ".*", Read: ".*"}

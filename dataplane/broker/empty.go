@@ -44,7 +44,7 @@ func (n *Node) endIfNumberTaken() {
 func (n *Node) onClaimChanged(ctx context.Context) {
 	if inc := n.current.Load(); inc != nil {
 		inc.clients.Reconcile()
-		inc.tasks.Go(inc.assignJobs)
+		inc.reassignJobs()
 	}
 	why := n.members.ClaimConflict()
 	if why == "" {

@@ -58,8 +58,9 @@ type incarnation struct {
 	firehosePublisher *firehose.Publisher
 	relay             relay.Endpoint // carries the queues' messages to and from other nodes
 
-	jobs      *bridge.Runner
-	assigning sync.Mutex // held by assignJobs
+	jobs          *bridge.Runner
+	assigning     sync.Mutex  // held by assignJobs
+	assignmentDue atomic.Bool // a call of assignJobs has been started, and has yet to read the metadata
 
 	loadedIndex atomic.Uint64 // the log index of the state that loadMetadata has read
 	// listenersResumed says that an operator has resumed the listeners during the current maintenance.
@@ -131,7 +132,7 @@ func (inc *incarnation) run(ctx context.Context) error {
 	})
 	inc.node.Quotas.Recount(ctx) // learns which vhosts are over their quota before clients publish
 	inc.clients.Start()
-	inc.tasks.Go(inc.assignJobs)
+	inc.reassignJobs()
 	return inc.wait(ctx)
 }
 
@@ -385,7 +386,7 @@ func (inc *incarnation) apply(changes []state.Change) {
 			inc.node.meta.View(func(s *state.State) { inc.queues.SetHolds(inc.queues.Holds().After(s, c)) })
 		}
 		if changesJobs(c) {
-			inc.tasks.Go(inc.assignJobs)
+			inc.reassignJobs()
 		}
 		switch c.Kind {
 		case state.NodeChanged:

@@ -34,11 +34,20 @@ func (n *Node) Jobs() *bridge.Runner {
 	return nil
 }
 
+// reassignJobs has assignJobs run soon. One run covers all changes before it, so an import of many policies causes only a few.
+func (inc *incarnation) reassignJobs() {
+	wasDue := inc.assignmentDue.Swap(true)
+	if !wasDue {
+		inc.tasks.Go(inc.assignJobs)
+	}
+}
+
 // assignJobs runs the jobs that the metadata assign to this incarnation of the node. While the node is cut off from the majority it runs
 // none, because other nodes take them over.
 func (inc *incarnation) assignJobs() {
 	inc.assigning.Lock()
 	defer inc.assigning.Unlock()
+	inc.assignmentDue.Store(false)
 	var all, ended []bridge.Job
 	if inc.node.PauseReason() == "" {
 		inc.node.meta.View(func(s *state.State) { all, ended = inc.assignedJobs(s) })

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"runtime"
 	"testing"
 	"time"
 
@@ -54,5 +55,21 @@ func TestLinksFollowQueues(t *testing.T) {
 		_, err := c.QueueDelete("federated", false, false, false)
 		must.Succeed(t, err)
 		until(t, "the link is gone", func() bool { return len(n[0].Jobs().Statuses(federation.QueueLink)) == 0 })
+	})
+}
+
+func TestManyChangesShareOneAssignmentOfJobs(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		const changes = 10_000
+		inc, before := n[0].current.Load(), runtime.NumGoroutine()
+		inc.assigning.Lock()
+		for range changes {
+			inc.reassignJobs()
+		}
+		started := runtime.NumGoroutine() - before
+		inc.assigning.Unlock()
+		if started > changes/2 { // the count includes the goroutines of other tests
+			t.Errorf("%d changes start %d assignments", changes, started)
+		}
 	})
 }

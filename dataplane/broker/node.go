@@ -385,7 +385,7 @@ func (n *Node) Pause(paused bool, why string) {
 	n.pauseMu.Unlock()
 	if inc := n.current.Load(); inc != nil {
 		inc.clients.Update()
-		inc.tasks.Go(inc.assignJobs)
+		inc.reassignJobs()
 	}
 }
 

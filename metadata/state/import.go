@@ -85,7 +85,7 @@ func (s *State) importAll(index uint64, c *Import) Result {
 			return r
 		}
 	}
-	before := s.Image()
+	before := s.Clone()
 	first := firstDeclaration(cmds)
 	r := s.importPart(index, cmds[:first])
 	if r.Err == nil {
@@ -97,7 +97,7 @@ func (s *State) importAll(index uint64, c *Import) Result {
 		r = s.importPart(index, cmds[first:])
 	}
 	if r.Err != nil {
-		*s = *before.State()
+		*s = *before
 	}
 	return r
 }
@@ -182,9 +182,9 @@ func (s *State) HadQueue(id uint64) bool { return id <= max(s.index, s.lastQueue
 // Trial executes the commands of an import on a copy of the metadata, one by one, to find all that would be refused.
 type Trial struct{ s *State }
 
-// NewTrial returns a Trial that starts from the content of an image.
-func NewTrial(im *Image) *Trial {
-	t := &Trial{im.State()}
+// NewTrial returns a Trial that starts from a clone of s.
+func NewTrial(s *State) *Trial {
+	t := &Trial{s.Clone()}
 	t.s.index++
 	return t
 }
@@ -201,7 +201,7 @@ func (t *Trial) State() *State { return t.s }
 
 // gatherImport captures the state that is needed to prepare an import. That is the whole state, since the import may itself create the
 // virtual hosts and policies of the objects that it declares.
-func gatherImport(c *Import, s *State) *Preparation { return &Preparation{cmd: c, image: s.Image()} }
+func gatherImport(c *Import, s *State) *Preparation { return &Preparation{cmd: c, clone: s.Clone()} }
 
 // completeImport computes the matches of an Import. It tries the commands before the first declaration on a copy of the state, and matches the
 // existing and the declared objects against the resulting policies. It returns a new Import with those matches.
@@ -210,7 +210,7 @@ func (p *Preparation) completeImport(c *Import) (Command, error) {
 	if err != nil {
 		return nil, err
 	}
-	trial := NewTrial(p.image)
+	trial := NewTrial(p.clone)
 	plans := emptyVhostPlans(cmds, trial.s)
 	first := firstDeclaration(cmds)
 	for _, cmd := range cmds[:first] {
@@ -222,16 +222,14 @@ func (p *Preparation) completeImport(c *Import) (Command, error) {
 		if !ok {
 			continue // Apply will refuse the import for the missing virtual host
 		}
-		// The boolean argument of Policies selects the operator policies.
-		one := &Preparation{vhost: v, policies: trial.s.Policies(v.Name, false), operators: trial.s.Policies(v.Name, true), check: p.check}
-		one.byType = trial.s.hasQueueTypes()
+		one := trial.s.gatherVhost(v, plans[i].Rematch)
+		one.check = p.check
 		if all[v.Name], err = one.matcher(); err != nil {
 			return nil, err
 		}
 		if !plans[i].Rematch {
 			continue
 		}
-		one.queues, one.exchanges = trial.s.VhostQueues(v.Name), trial.s.Exchanges(v.Name)
 		plan, err := one.plan()
 		if err != nil {
 			return nil, err

@@ -183,6 +183,7 @@ func (s *State) Clone() *State {
 		c.sessions.vals[i] = &own
 	}
 	c.features, c.replicas, c.masters = slices.Clone(s.features), maps.Clone(s.replicas), maps.Clone(s.masters)
+	c.changes, c.changeIndexByQueue = slices.Clone(s.changes), maps.Clone(s.changeIndexByQueue)
 	return &c
 }
 

@@ -156,12 +156,9 @@ func (s *State) enablesTypes(names []string) bool {
 
 // plansByType matches the queues of all virtual hosts against the policies of their types.
 func (p *Preparation) plansByType() (plans []VhostPlan, _ error) {
-	s := p.image.State()
-	for _, v := range s.Vhosts() {
-		one := &Preparation{
-			vhost: v, policies: s.Policies(v.Name, false), operators: s.Policies(v.Name, true), queues: s.VhostQueues(v.Name),
-			byType: true, check: p.check,
-		}
+	for _, v := range p.clone.Vhosts() {
+		one := p.clone.gatherVhost(v, false)
+		one.queues, one.byType, one.check = p.clone.VhostQueues(v.Name), true, p.check
 		plan, err := one.plan()
 		if err != nil {
 			return nil, err

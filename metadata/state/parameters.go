@@ -228,6 +228,17 @@ func (s *State) Parameters(vhost string) []*Parameter { return tableUnder(&s.par
 // AllParameters returns the runtime parameters of all vhosts.
 func (s *State) AllParameters() []*Parameter { return tableAll(&s.parameters) }
 
+// VhostsWithParameter returns the names of the virtual hosts that have a runtime parameter of a component, in the order of Vhosts.
+func (s *State) VhostsWithParameter(component string) (names []string) {
+	for _, p := range s.parameters.vals {
+		if p.Component == component {
+			names = append(names, p.Vhost)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // Component and name of the parameter that a vhost has while it is taken over from another cluster (adoption.md, The record).
 const (
 	ComponentAdoption = "warren-adoption"

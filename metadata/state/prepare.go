@@ -2,7 +2,6 @@ package state
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"warren/metadata/policy"
@@ -18,8 +17,9 @@ type Preparation struct {
 	vhost     *Vhost
 	queues    []*Queue
 	exchanges []*Exchange
-	image     *Image // the whole state; set only for an import, or when FeatureQueueTypes is being enabled
-	byType    bool   // a policy is skipped for a type of queue that does not support its keys
+	clone     *State // of the whole state; set only for an import, or when FeatureQueueTypes is being enabled
+	cache     *ruleCache
+	byType    bool // a policy is skipped for a type of queue that does not support its keys
 	check     func() error
 	edit      *policyEdit // nil unless the command sets or clears one policy
 }
@@ -63,10 +63,17 @@ func BeginPreparation(cmd Command, s *State) *Preparation {
 	if !ok {
 		return nil // Apply will refuse the command for the missing virtual host
 	}
-	p := &Preparation{cmd: cmd, vhost: v, policies: s.Policies(vhost, false), operators: s.Policies(vhost, true)}
-	p.byType = s.hasQueueTypes()
-	if Rematches(cmd) {
-		p.queues, p.exchanges = s.VhostQueues(vhost), s.Exchanges(vhost)
+	p := s.gatherVhost(v, Rematches(cmd))
+	p.cmd = cmd
+	return p
+}
+
+// gatherVhost returns a Preparation without a command that has the policies of a virtual host and, if asked, its queues and exchanges.
+func (s *State) gatherVhost(v *Vhost, withObjects bool) *Preparation {
+	p := &Preparation{vhost: v, byType: s.hasQueueTypes(), cache: s.compiledRules}
+	p.policies, p.operators = tableUnder(&s.policies, key(v.Name)), tableUnder(&s.operatorPolicies, key(v.Name))
+	if withObjects {
+		p.queues, p.exchanges = s.VhostQueues(v.Name), s.Exchanges(v.Name)
 	}
 	return p
 }
@@ -76,7 +83,7 @@ func gatherFeatures(cmd Command, names []string, s *State) *Preparation {
 	if !s.enablesTypes(names) {
 		return nil
 	}
-	return &Preparation{cmd: cmd, image: s.Image()}
+	return &Preparation{cmd: cmd, clone: s.Clone()}
 }
 
 // Complete matches the names against the policies, and returns a copy of the command with the matches filled in. It calls check before each
@@ -193,33 +200,12 @@ type rules struct {
 
 // matcher compiles the preparation's policies and operator policies.
 func (p *Preparation) matcher() (rules, error) {
-	user, err := compile(p.policies, p.byType)
+	user, err := p.cache.compile(policyList{p.vhost.Name, false}, p.policies, p.byType)
 	if err != nil {
 		return rules{}, err
 	}
-	operator, err := compile(p.operators, p.byType)
+	operator, err := p.cache.compile(policyList{p.vhost.Name, true}, p.operators, p.byType)
 	return rules{user, operator}, err
-}
-
-// compile compiles the patterns of policies, and returns the rules for each kind of object in the order of their priority. With byType, a policy is
-// left out for a kind of object that does not support one of its keys.
-func compile(ps []*Policy, byType bool) (map[policy.ApplyTo][]policy.Rule, error) {
-	out := map[policy.ApplyTo][]policy.Rule{}
-	for _, p := range ps {
-		m, err := policy.StoredMatcher(p.Pattern)
-		if err != nil {
-			return nil, fmt.Errorf("compile policy '%s': %w", p.Name, err)
-		}
-		for _, kind := range []policy.ApplyTo{policy.ApplyToExchanges, policy.ApplyToClassic, policy.ApplyToQuorum, policy.ApplyToStreams} {
-			if !byType || p.Definition.ForeignKey(kind) == "" {
-				out[kind] = append(out[kind], policy.Rule{Name: p.Name, Matcher: m, ApplyTo: p.ApplyTo, Priority: p.Priority})
-			}
-		}
-	}
-	for _, ofKind := range out {
-		policy.Sort(ofKind)
-	}
-	return out, nil
 }
 
 // match chooses the policy and the operator policy for an object of that kind and name.

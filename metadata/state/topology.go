@@ -94,6 +94,7 @@ func (s *State) deleteVhost(index uint64, c *DeleteVhost) Result {
 	}
 	s.forgetVhost(c.Name)
 	largeDel(&s.vhosts, c.Name)
+	s.compiledRules.forget(c.Name)
 	s.changes = append(s.changes, Change{Kind: VhostDeleted, Vhost: c.Name, Tombstone: tombstone})
 	return Result{}
 }

@@ -157,7 +157,7 @@ func (s *State) undeleteVhost(index uint64, c *UndeleteVhost) Result {
 	if _, taken := s.Vhost(t.Vhost); taken {
 		return refused(CodeExists, KindVhost, "", t.Vhost)
 	}
-	before := s.Image()
+	before := s.Clone()
 	tableDel(&s.tombstones, t.ID)
 	s.changes = append(s.changes, Change{Kind: VhostCreated, Vhost: t.Vhost, Tombstone: t})
 	s.restoreDefinitions(index, t.Definitions)
@@ -166,7 +166,7 @@ func (s *State) undeleteVhost(index uint64, c *UndeleteVhost) Result {
 		q := d.Queue.clone()
 		q.prepareRevival(t.Deletion, false)
 		if r := s.reviveDeleted(index, q); r.Err != nil {
-			*s = *before.State()
+			*s = *before
 			return r
 		}
 		s.rebind(d.Bindings)

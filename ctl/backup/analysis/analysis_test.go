@@ -18,7 +18,7 @@ import (
 
 // metadata are those of one node with the queues "from" and "to", after some commands.
 func metadata(t *testing.T, commands ...state.Command) *state.State {
-	trial, features := state.NewTrial(state.New().Image()), state.SupportedFeatures()
+	trial, features := state.NewTrial(state.New()), state.SupportedFeatures()
 	for _, c := range append([]state.Command{
 		&state.InitCluster{ID: "id", User: "guest", Features: features},
 		&state.NodeUp{Node: "n", Incarnation: 1, Versions: state.Versions{Features: features}},

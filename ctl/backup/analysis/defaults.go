@@ -34,7 +34,7 @@ func UntouchedDefaults(now *state.Image, vhost string, o check.Options) (all []c
 	}
 	for _, d := range defaults {
 		// A default is untouched if importing it again would change nothing.
-		if check.File([]admin.Definition{d}, now, o).Report.Unchanged == 0 {
+		if check.File([]admin.Definition{d}, now.State(), o).Report.Unchanged == 0 {
 			continue
 		}
 		var of struct{ VHost, Name, User, Component string }

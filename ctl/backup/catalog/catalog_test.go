@@ -13,7 +13,7 @@ import (
 
 // cluster returns the metadata of one node with some feature flags after some commands.
 func cluster(t *testing.T, features []string, cmds ...state.Command) *state.State {
-	trial := state.NewTrial(state.New().Image())
+	trial := state.NewTrial(state.New())
 	for _, cmd := range append([]state.Command{
 		&state.InitCluster{ID: "id", User: "guest", Features: features},
 		&state.NodeUp{Node: "n", Incarnation: 1, Versions: state.Versions{Features: features}},

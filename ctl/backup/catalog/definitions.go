@@ -24,7 +24,7 @@ type converter struct {
 
 // newConverter makes empty metadata with one node and all feature flags.
 func newConverter(clusterName string) (*converter, error) {
-	c := &converter{trial: state.NewTrial(state.New().Image()), node: declare.Node{Name: "rabbit@backup"}}
+	c := &converter{trial: state.NewTrial(state.New()), node: declare.Node{Name: "rabbit@backup"}}
 	for _, cmd := range []state.Command{
 		&state.InitCluster{ID: "backup", Name: clusterName, Features: state.SupportedFeatures(), Default: &state.InitialData{None: true}},
 		&state.NodeUp{Node: c.node.Name, Incarnation: 1, Versions: state.Versions{Features: state.SupportedFeatures()}},
@@ -80,7 +80,7 @@ func FromDefinitions(all []admin.Definition, clusterName string) (objects []Obje
 
 // importAll applies definitions as an import would, and notes in lost what is refused.
 func (c *converter) importAll(all []admin.Definition) {
-	r := check.File(all, c.trial.State().Image(), check.Options{
+	r := check.File(all, c.trial.State(), check.Options{
 		Node: c.node, SkipRefused: true,
 		Hash: func(string) ([]byte, error) { return nil, errors.New("a backup has no password in clear text") },
 	})

@@ -66,7 +66,7 @@ type Result struct {
 }
 
 // File checks the entries of a file, which are in the order of definitions.Parse, against the metadata.
-func File(all []admin.Definition, now *state.Image, o Options) Result {
+func File(all []admin.Definition, now *state.State, o Options) Result {
 	c := &checker{o: o, trial: state.NewTrial(now), leftOut: map[object]int{}}
 	c.s = c.trial.State()
 	if o.Memory > 0 && c.leastMemory(all) > o.Memory {

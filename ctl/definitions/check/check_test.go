@@ -50,7 +50,7 @@ func file(t *testing.T, s *state.State, text string, o Options) Result {
 		t.Fatal(err)
 	}
 	o.Hash = func(password string) ([]byte, error) { return state.HashPassword([4]byte{2}, password), nil }
-	return File(all, s.Image(), o)
+	return File(all, s, o)
 }
 
 func printed(r *admin.ImportReport) (lines []string) {
@@ -186,7 +186,7 @@ func FuzzFile(f *testing.F) {
 		if err != nil {
 			return
 		}
-		r := File(all, state.New().Image(), Options{Hash: func(string) ([]byte, error) { return nil, nil }})
+		r := File(all, state.New(), Options{Hash: func(string) ([]byte, error) { return nil, nil }})
 		if r.Report.Refused > 0 && len(r.Commands) > 0 {
 			t.Errorf("%d commands of a file that is refused", len(r.Commands))
 		}

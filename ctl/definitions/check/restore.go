@@ -30,7 +30,7 @@ func (o *obstacle) Error() string { return o.reason }
 
 // Restore checks objects against the metadata. The result has the commands of those that are not refused.
 func Restore(objects []Restorable, now *state.Image, quotas state.Quotas, o Options) Result {
-	c := &checker{o: o, trial: state.NewTrial(now), leftOut: map[object]int{}}
+	c := &checker{o: o, trial: state.NewTrial(now.State()), leftOut: map[object]int{}}
 	c.s = c.trial.State()
 	for _, one := range objects {
 		before := len(c.out.Commands)

@@ -106,7 +106,7 @@ func checkDefaults(cfg *config.Config) (faults error) {
 	try := func(key string, all ...admin.Definition) {
 		all = append([]admin.Definition{Definition(admin.SectionVHosts, jsonObject{"name": vhost})}, all...)
 		// WithoutMetadata: only faults that do not depend on the cluster's metadata.
-		checked := check.File(all, state.New().Image(), check.Options{WithoutMetadata: true, Hash: Hasher(cfg)})
+		checked := check.File(all, state.New(), check.Options{WithoutMetadata: true, Hash: Hasher(cfg)})
 		for _, l := range checked.Report.Lines {
 			if l.Outcome == admin.ImportRefused {
 				faults = errors.Join(faults, fmt.Errorf("%s: %s", key, l.Reason))

@@ -94,7 +94,7 @@ func checkDefinitions(all []admin.Definition, cfg *config.Config) error {
 	if cfg.DefinitionsSkip { // refused definitions are skipped at the import
 		return nil
 	}
-	r := check.File(all, state.New().Image(), check.Options{WithoutMetadata: true, Hash: Hasher(cfg)}) // the node has not started yet
+	r := check.File(all, state.New(), check.Options{WithoutMetadata: true, Hash: Hasher(cfg)}) // the node has not started yet
 	return Refused(&r.Report)
 }
 

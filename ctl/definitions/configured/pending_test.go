@@ -32,7 +32,7 @@ func TestUnchangedFileLeavesUsersAlone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		trial := state.NewTrial(state.New().Image())
+		trial := state.NewTrial(state.New())
 		execute := func(commands ...state.Command) {
 			for _, cmd := range commands {
 				if _, err := trial.Do(cmd); err != nil {

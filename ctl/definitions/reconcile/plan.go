@@ -98,7 +98,7 @@ func Make(f *File, before *state.State, o Options) (*Plan, error) {
 	p.readLists(stored)
 
 	existing := maps.Collect(objectsOf(before, f.vhosts))
-	trial := state.NewTrial(before.Image())
+	trial := state.NewTrial(before)
 	p.Import = p.planImport(trial, f.entries, existing)
 	p.describeImport(existing, trial.State())
 	p.compareExisting(existing, trial.State())
@@ -155,7 +155,7 @@ func (p *planner) planImport(trial *state.Trial, entries []entry, existing map[o
 	// Skipping lets the report show the rest of the file beside a refusal. A refused plan is never carried out.
 	options := p.options.Check
 	options.SkipRefused = true
-	result := check.File(append(definitions, last...), trial.State().Image(), options)
+	result := check.File(append(definitions, last...), trial.State(), options)
 	// A line without a remedy only says that an existing object is overwritten, which the report's changes show in detail.
 	p.lines = append(p.lines, slices.DeleteFunc(result.Report.Lines, func(l admin.ImportLine) bool {
 		return l.Outcome == admin.ImportChanged && l.Remedy == ""

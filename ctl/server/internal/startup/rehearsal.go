@@ -173,9 +173,9 @@ func rehearseImport(
 	if err != nil {
 		return err
 	}
-	var image *state.Image
-	view(func(s *state.State) { image = s.Image() })
-	r := check.File(all, image, check.Options{
+	var now *state.State
+	view(func(s *state.State) { now = s.Clone() })
+	r := check.File(all, now, check.Options{
 		Node: settings.DeclareNode(), MapNodes: nodes, SkipRefused: settings.DefinitionsSkip,
 		Hash: configured.Hasher(settings.Config), IgnoredCodes: tolerated,
 		Defaults: configured.Defaults(settings.Config),

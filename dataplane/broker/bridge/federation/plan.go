@@ -63,12 +63,9 @@ func DefinedLinks(s *state.State) []Link {
 
 // plan returns the links whose runner, the node that is to run them, the given function selects.
 func plan(s *state.State, includesRunner func(runner state.NodeIncarnation) bool) (links []Link, faults []error) {
-	for _, v := range s.Vhosts() {
-		p := newPlanner(s, v.Name, includesRunner)
-		if len(p.upstreams) == 0 {
-			continue
-		}
-		for _, q := range s.VhostQueues(v.Name) {
+	for _, vhost := range s.VhostsWithParameter(parameter.ComponentUpstream) {
+		p := newPlanner(s, vhost, includesRunner)
+		for _, q := range s.VhostQueues(vhost) {
 			if state.IsBuffer(q.Name) { // the other cluster may have a queue of this name for its own shovel or link
 				continue
 			}
@@ -77,12 +74,12 @@ func plan(s *state.State, includesRunner func(runner state.NodeIncarnation) bool
 				runner = state.NodeIncarnation{Node: m.Node, Incarnation: m.Incarnation}
 			}
 			if !q.Exclusive && includesRunner(runner) {
-				p.add(Link{Kind: state.KindQueue, VHost: v.Name, Name: q.Name, Runner: runner.Node}, q.Effective)
+				p.add(Link{Kind: state.KindQueue, VHost: vhost, Name: q.Name, Runner: runner.Node}, q.Effective)
 			}
 		}
-		for _, x := range s.Exchanges(v.Name) {
+		for _, x := range s.Exchanges(vhost) {
 			if x.Name != "" && !x.Internal {
-				p.add(Link{Kind: state.KindExchange, VHost: v.Name, Name: x.Name}, x.Effective)
+				p.add(Link{Kind: state.KindExchange, VHost: vhost, Name: x.Name}, x.Effective)
 			}
 		}
 		links, faults = append(links, p.links...), append(faults, p.faults...)

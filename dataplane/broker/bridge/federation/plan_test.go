@@ -1,10 +1,12 @@
 package federation
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
 	"warren/dataplane/broker/brokertest"
+	"warren/metadata/base/must"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -63,5 +65,15 @@ func testPlan(t *testing.T) {
 		if got := links(); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, want %v", c.definition, got, c.want)
 		}
+	}
+}
+
+func TestPlanDoesNotVisitVirtualHostsWithoutUpstreams(t *testing.T) {
+	s := state.New()
+	for i := range 1000 {
+		must.Succeed(t, s.TryInPlace(t.Context().Err, &state.PutVhost{Name: fmt.Sprint("tenant", i)}))
+	}
+	if n := testing.AllocsPerRun(1, func() { DefinedLinks(s) }); n > 0 {
+		t.Errorf("a plan without links makes %v allocations", n)
 	}
 }

@@ -46,8 +46,8 @@ type Set []hold
 // Read returns the holds that the metadata have.
 func Read(s *state.State) Set {
 	set := globalHolds(s)
-	for _, v := range s.Vhosts() {
-		set = append(set, adoptionHold(s, v.Name)...)
+	for _, vhost := range s.VhostsWithParameter(state.ComponentAdoption) {
+		set = append(set, adoptionHold(s, vhost)...)
 	}
 	return set
 }

@@ -73,7 +73,10 @@ func (inc *incarnation) assignedJobs(s *state.State) (all, ended []bridge.Job) {
 	self := state.NodeIncarnation{Node: inc.self.Name, Incarnation: inc.self.Incarnation}
 	for _, p := range s.AllParameters() {
 		if p.Runner == self && p.Component == parameter.ComponentShovel {
-			all, ended = append(all, cfg.Job(p)), append(ended, cfg.EndedJobs(p)...)
+			all = append(all, cfg.Job(p).HeldIfRestored(p))
+			for _, j := range cfg.EndedJobs(p) {
+				ended = append(ended, j.HeldIfRestored(p))
+			}
 		}
 	}
 	links, faults := federation.Plan(s, self)
@@ -85,12 +88,12 @@ func (inc *incarnation) assignedJobs(s *state.State) (all, ended []bridge.Job) {
 		Demand: inc.queues.Demand,
 	}
 	for _, l := range links {
-		all = append(all, fed.Job(l))
+		all = append(all, fed.Job(l).HeldIfRestored(l.Record))
 	}
 	for _, p := range s.AllParameters() {
 		if p.Runner == self && p.Component == parameter.ComponentUpstream {
 			for _, l := range federation.EndedLinks(s, p) {
-				ended = append(ended, fed.Job(l))
+				ended = append(ended, fed.Job(l).HeldIfRestored(p))
 			}
 		}
 	}

@@ -32,7 +32,7 @@ var ofOneCluster = strings.Fields(`
 	Queue.LossyPromotion Queue.PromotionUndo Queue.SparedUntil Queue.PurgedAt snapshot.Erasures snapshot.Finished`)
 
 // seldomSet are fields that are compared, but that random clusters do not set. Package catalog has a test of replays.
-var seldomSet = strings.Fields(`snapshot.Replays Exchange.OperatorPolicy Exchange.HasOperator Parameter.FormerBindings`)
+var seldomSet = strings.Fields(`snapshot.Replays Exchange.OperatorPolicy Exchange.HasOperator Parameter.FormerBindings Parameter.Held`)
 
 // metadataNow replays the node's Raft log.
 func (n *Node) metadataNow() *state.State {

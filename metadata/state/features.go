@@ -124,8 +124,12 @@ func (s *State) NodeLackingFeature(feature string) (node string, ok bool) {
 // commands from release 0.8 on. The flags of the earlier commands are enabled in every cluster that proposes any.
 func FeatureOf(cmd Command) string {
 	switch c := cmd.(type) {
-	case *ForgetRemoved, *DatePurge, *DescribeDeletion, *ReportFollowing, *ReleaseHolder:
+	case *ForgetRemoved, *DatePurge, *DescribeDeletion, *ReportFollowing, *ReleaseHolder, *StartParameter:
 		return FeatureRelease9
+	case *SetParameter:
+		if c.Held {
+			return FeatureRelease9
+		}
 	case *AddStandIn, *ReadmitCopy, *NotePurge, *GiveBack, *AlterQueue, *ForgetDeleted, *DropKeptCopies, *UndeleteQueue, *UndeleteVhost:
 		return FeatureRelease8
 	case *SetPolicy:

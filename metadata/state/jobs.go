@@ -118,10 +118,11 @@ func (s *State) OwnSite() string {
 	return TaggedSite(s.clusterName, s.clusterID)
 }
 
-// RecreateCommand returns the command that recreates a parameter in another cluster, with the same queue names and the same position.
+// RecreateCommand returns the command that recreates a parameter in another cluster, with the same queue names, position and hold.
 func (s *State) RecreateCommand(p *Parameter) *SetParameter {
 	return &SetParameter{
 		Vhost: p.Vhost, Component: p.Component, Name: p.Name, Value: p.Value, Site: s.SiteOf(p), Position: p.Position, FormerBindings: p.FormerBindings,
+		Held: p.Held,
 	}
 }
 

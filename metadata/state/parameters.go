@@ -10,6 +10,7 @@ const (
 	numSetParameter     = 65
 	numClearParameter   = 66
 	numReplaceParameter = 67
+	numStartParameter   = 275
 )
 
 // Parameter is a runtime parameter of a virtual host, such as a shovel. The work that it defines is its job, and the node that does that
@@ -42,6 +43,9 @@ type Parameter struct {
 	FormerBindings []SourceBinding `msgpack:"f,omitempty"`
 	// Sources (FeatureRelease5) lists the sources at which the job has, or may still have, a queue of its own.
 	Sources []JobSource `msgpack:"q,omitempty"`
+	// Held (FeatureRelease9) keeps the job from running until StartParameter. A restore sets it for a shovel or an upstream that would take
+	// messages from another broker. An edit keeps the hold, because load_definitions sets its parameters again at each start.
+	Held bool `msgpack:"h,omitempty"`
 }
 
 // SetParameter creates or replaces a parameter; Result.Created says which. It is refused with CodeNotFound if the vhost does not exist.
@@ -54,6 +58,16 @@ type SetParameter struct {
 	Site           string          `msgpack:"s,omitempty"`
 	Position       *Position       `msgpack:"p,omitempty"`
 	FormerBindings []SourceBinding `msgpack:"f,omitempty"`
+	// Held (FeatureRelease9) sets Parameter.Held. False leaves that field as it is.
+	Held bool `msgpack:"h,omitempty"`
+}
+
+// StartParameter (FeatureRelease9) lets the job of a held parameter run. It changes no other parameter, and is refused with CodeNotFound if
+// the parameter does not exist.
+type StartParameter struct {
+	Vhost     string `msgpack:"v"`
+	Component string `msgpack:"c"`
+	Name      string `msgpack:"n"`
 }
 
 // ReplaceParameter is a conditional SetParameter. It is refused with CodeStale unless the parameter still has the given Version and Term.
@@ -77,9 +91,10 @@ type ClearParameter struct {
 func (*SetParameter) number() uint16     { return numSetParameter }
 func (*ReplaceParameter) number() uint16 { return numReplaceParameter }
 func (*ClearParameter) number() uint16   { return numClearParameter }
+func (*StartParameter) number() uint16   { return numStartParameter }
 
 func parameterCommands() []Command {
-	return []Command{&SetParameter{}, &ClearParameter{}, &ReplaceParameter{}, &NoteProgress{}, &NoteSource{}, &SwapSeal{}}
+	return []Command{&SetParameter{}, &ClearParameter{}, &ReplaceParameter{}, &NoteProgress{}, &NoteSource{}, &SwapSeal{}, &StartParameter{}}
 }
 
 // executeParameter runs a command about parameters or the seal; ok is false for any other command.
@@ -91,6 +106,8 @@ func (s *State) executeParameter(index uint64, cmd Command) (r Result, ok bool) 
 		return s.replaceParameter(index, c), true
 	case *ClearParameter:
 		return s.clearParameter(c), true
+	case *StartParameter:
+		return s.startParameter(index, c), true
 	case *NoteSource:
 		return s.noteSourceOfJob(c), true
 	case *SwapSeal:
@@ -123,7 +140,7 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 	}
 	now.Value, now.Version = c.Value, index
 	now.Crashes, now.OnTrial = 0, false
-	now.Site = cmp.Or(c.Site, now.Site)
+	now.Site, now.Held = cmp.Or(c.Site, now.Site), now.Held || c.Held
 	if now.Position != nil {
 		now.Position = &Position{Source: now.Position.Source, Next: now.Position.Next, Last: now.Position.Last}
 	}
@@ -156,6 +173,20 @@ func (s *State) clearParameter(c *ClearParameter) Result {
 	}
 	tableDel(&s.parameters, parameterKey(p))
 	s.parametersChanged(p.Vhost)
+	return Result{}
+}
+
+// startParameter ends a hold. The job has not run yet, so it gets a new version and no history of crashes, as after an edit.
+func (s *State) startParameter(index uint64, c *StartParameter) Result {
+	was, ok := s.Parameter(c.Vhost, c.Component, c.Name)
+	if !ok {
+		return refused(CodeNotFound, KindParameter, c.Vhost, c.Name)
+	}
+	if was.Held {
+		now := *was
+		now.Held, now.Version, now.Crashes, now.OnTrial = false, index, 0, false
+		s.putParameter(&now)
+	}
 	return Result{}
 }
 

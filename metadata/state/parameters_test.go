@@ -73,3 +73,30 @@ func TestConditionalParameter(t *testing.T) {
 	m.ok(&ClearParameter{Vhost: "/", Component: ComponentAdoption, Name: AdoptionName})
 	m.refused(&set, ErrStale)
 }
+
+// A hold survives an edit and a snapshot, ends only with StartParameter, and needs the flag of its release.
+func TestHeldParameter(t *testing.T) {
+	m := newMachine(t, "a")
+	set := &SetParameter{Vhost: "/", Component: "shovel", Name: "s", Value: "1", Held: true}
+	start := &StartParameter{Vhost: "/", Component: "shovel", Name: "s"}
+	edit := &SetParameter{Vhost: "/", Component: "shovel", Name: "s", Value: "2"}
+	if FeatureOf(set) != FeatureRelease9 || FeatureOf(start) != FeatureRelease9 || FeatureOf(edit) != "" {
+		t.Error("a hold, and only a hold, must need the flag")
+	}
+	m.refused(start, ErrNotFound)
+	m.ok(set)
+	m.ok(edit)
+	s, err := Load(m.snapshot())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if p, _ := s.Parameter("/", "shovel", "s"); !p.Held || !s.RecreateCommand(p).Held {
+		t.Error("the hold has not survived an edit, a snapshot or a backup")
+	}
+	m.ok(start)
+	started, _ := m.s.Parameter("/", "shovel", "s")
+	m.ok(start)
+	if again, _ := m.s.Parameter("/", "shovel", "s"); started.Held || again.Version != started.Version {
+		t.Errorf("the first start gives %+v, and the second %+v", started, again)
+	}
+}

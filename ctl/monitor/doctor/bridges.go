@@ -55,7 +55,7 @@ func (e *examination) checkShovels() {
 		Kind: "shovels_failing", Severity: admin.SeverityWarning,
 		Cause: "The source or the destination cannot be reached, is gone, refuses the shovel or its messages, or blocks it. " +
 			"If the destination cannot route some messages, only those wait. " +
-			"Or the shovel is held back, because nodes have died while they ran it.",
+			"Or the shovel is held back, because nodes have died while they ran it, or because a restore has held it.",
 		Remedy: "Fix what the error names; the shovel then goes on by itself, or after 'rabbitmqctl restart_shovel'.",
 	}, func(admin.Subject) string { return Command("rabbitmqctl", runner, "shovel_status") })
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"warren/metadata/base/retry"
+	"warren/metadata/state"
 )
 
 // A job is held while it must not move messages: while a restore or an adoption fills the queues that the job reads, or while an operator
@@ -74,3 +75,16 @@ func (r *Runner) AllHeld(kind string) bool {
 	}
 	return true
 }
+
+// HeldIfRestored returns the job, or a stand-in if a restore has held the job's parameter until an operator starts it (state.Parameter.Held).
+// The stand-in only shows its status. It has no Clean, because the job's queue at the other broker may still belong to the original cluster,
+// and must survive an edit or a deletion here. Its version differs, so the real job replaces the stand-in when the hold ends.
+func (j Job) HeldIfRestored(p *state.Parameter) Job {
+	if !p.Held {
+		return j
+	}
+	return Job{Key: j.Key, Version: "held " + j.Version, Details: j.Details, HoldReason: RestoredReason}
+}
+
+// RestoredReason is the reason in the status of a job that HeldIfRestored has held.
+const RestoredReason = "it is held since a restore, because it would take messages from another broker; 'rabbitmqctl start_held' starts it"

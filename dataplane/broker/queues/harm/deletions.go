@@ -65,10 +65,11 @@ func undoOfDeletion(q *state.Queue, f info.Figures) info.Undo {
 	return info.UndoUndelete
 }
 
-// findShovelBuffer finds the messages in the buffer of a deleted shovel. Only a shovel from an exchange has a buffer.
+// findShovelBuffer finds the messages in the buffer of a deleted shovel. Only a shovel from an exchange has a buffer, and a held one
+// leaves its buffer alone.
 func (c *comparison) findShovelBuffer(p *state.Parameter) {
 	shovel, err := parameter.ParseShovel(p.Value)
-	if err != nil || shovel.Source.Exchange == nil {
+	if err != nil || shovel.Source.Exchange == nil || p.Held {
 		return
 	}
 	e := info.Effect{VHost: p.Vhost, ObjectType: "shovel", Cause: causeChange, Lead: "that wait at the source of"}
@@ -181,7 +182,7 @@ func (c *comparison) findAbandonedBuffers() {
 
 // findLinkBuffer finds the messages in the buffer of an exchange's ended link, unless they still arrive or the buffer stays.
 func (c *comparison) findLinkBuffer(l federation.Link, cause string) {
-	if l.Upstream.KeepQueue || l.KeepsBacklog(c.after) {
+	if l.Upstream.KeepQueue || l.Record.Held || l.KeepsBacklog(c.after) {
 		return
 	}
 	e := info.Effect{VHost: l.VHost, ObjectType: "exchange", Cause: cause, Lead: fmt.Sprintf("that wait at upstream '%s' for", l.Upstream.Name)}

@@ -389,6 +389,9 @@ func TestDeletions(t *testing.T) {
 	clear := func(component, name string) []step {
 		return steps(plain(&state.ClearParameter{Vhost: "/", Component: component, Name: name}))
 	}
+	hold := func(component, name, value string) step {
+		return plain(&state.SetParameter{Vhost: "/", Component: component, Name: name, Value: value, Held: true})
+	}
 	federated := func(more string) []step {
 		return steps(exchangeWith("orders", nil), setParameter(parameter.ComponentUpstream, "shop", `{"uri":"amqp://far.invalid"`+more+`}`),
 			policyFor("fed", "^orders$", 0, `"federation-upstream":"shop"`))
@@ -403,8 +406,12 @@ func TestDeletions(t *testing.T) {
 		"vhost":     {q, steps(plain(&state.DeleteVhost{Name: "/"})), full, says("[undelete-vhost]")},
 		"local shovel": {shovel("amqp://"), clear(parameter.ComponentShovel, "s"), figuresByName{"shovel: s -> (local):/": backlog(7)},
 			says("up to 7 messages together with queue 'shovel: s -> (local):/' [undelete]")},
-		"idle shovel":    {shovel("amqp://"), clear(parameter.ComponentShovel, "s"), figuresByName{"shovel: s -> (local):/": {Known: true, Consumers: 1}}, nil},
-		"remote shovel":  {shovel("amqp://far.invalid"), clear(parameter.ComponentShovel, "s"), nil, says("an unknown number of messages that wait at the source of shovel 's'")},
+		"idle shovel":   {shovel("amqp://"), clear(parameter.ComponentShovel, "s"), figuresByName{"shovel: s -> (local):/": {Known: true, Consumers: 1}}, nil},
+		"remote shovel": {shovel("amqp://far.invalid"), clear(parameter.ComponentShovel, "s"), nil, says("an unknown number of messages that wait at the source of shovel 's'")},
+		"held shovel": {append(shovel("amqp://far.invalid"), hold(parameter.ComponentShovel, "s", `{"src-uri":"amqp://far.invalid","src-exchange":"x","dest-uri":"amqp://"}`)),
+			clear(parameter.ComponentShovel, "s"), nil, nil},
+		"held upstream": {append(federated(""), hold(parameter.ComponentUpstream, "shop", `{"uri":"amqp://far.invalid"}`)),
+			clear(parameter.ComponentUpstream, "shop"), nil, says(ends)},
 		"link displaced": {federated(""), steps(policyFor("all", "^", 1, `"ha-mode":"all"`)), nil, says("routes: policy 'all' " + ends)},
 		"upstream cleared": {federated(""), clear(parameter.ComponentUpstream, "shop"), nil,
 			says("deletes: the change would delete an unknown number of messages that wait at upstream 'shop' for exchange 'orders'", ends)},

@@ -64,8 +64,11 @@ const (
 	// LinksOfNode lists the federation links that this node runs. RestartLink restarts one of them, by its ID. Error: CodeNotFound.
 	LinksOfNode List[None, info.FederationLink] = "federation_links_of_node"
 	RestartLink Action[ObjectName]              = "restart_federation_link"
-	// RestartJob restarts a shovel at once, on whichever node it runs. Error: CodeNotFound.
+	// RestartJob restarts a shovel at once, on whichever node it runs. Errors: CodeNotFound, and CodeRefused if a restore has held the shovel.
 	RestartJob Action[ParameterName] = "restart_job"
+	// StartHeld starts the shovels and federation upstreams that a restore has held, and lists them. An empty VHost or Name selects all.
+	// Error: CodeNotFound if Name is that of no shovel or upstream.
+	StartHeld Query[ObjectName, []ParameterName] = "start_held"
 
 	// ExportDefinitions lists everything in the cluster that outlives a restart, section by section.
 	ExportDefinitions List[None, Definition] = "export_definitions"

@@ -29,6 +29,11 @@ const (
 	// BackupDefaults lists the objects that the first virtual host has unchanged from default_limits, default_policies and default_users,
 	// as long as it has no queue.
 	BackupDefaults List[None, BackupObject] = "backup_defaults"
+	// BackupDeletedRights lists the permissions and topic permissions that the deleted virtual hosts had at their deletion, as long as the
+	// cluster remembers the deletion.
+	BackupDeletedRights List[None, BackupObject] = "backup_deleted_rights"
+	// BackupOverridden has a sentence for each user, permission and policy in which a node's load_definitions would win over a backup.
+	BackupOverridden List[BackupOverriddenRequest, string] = "backup_overridden"
 	// BackupPutUser gives a user the password and the tags of a backup's object. The user keeps all permissions.
 	BackupPutUser Action[BackupObject] = "backup_put_user"
 
@@ -95,6 +100,8 @@ type BackupClusterInfo struct {
 	// KeepDeleted is warren.keep_deleted in the configuration of Node. It is nil until the feature flag warren_0_9 is enabled, because the
 	// cluster cannot report purges and deletions before.
 	KeepDeleted *time.Duration `msgpack:"keep_deleted,omitempty"`
+	// CanHold is true if all nodes obey state.Parameter.Held.
+	CanHold bool `msgpack:"can_hold,omitempty"`
 	// Predecessors is the value of PredecessorsParameter.
 	Predecessors []string `msgpack:"predecessors"`
 	// Defaults is BackupDefaults of a cluster that is not in use yet, and otherwise empty.
@@ -134,6 +141,13 @@ type BackupDefinitions struct {
 	Senders []QueueName `msgpack:"senders"`
 	// Sizes say how many bytes each copy of the Senders gets. See BackupDefineResult.Disks.
 	Sizes []int64 `msgpack:"sizes,omitempty"`
+}
+
+// BackupOverriddenRequest is the argument of BackupOverridden. Any node forwards the request to Node.
+type BackupOverriddenRequest struct {
+	Node string `msgpack:"node"`
+	// Packed are all objects of the backup, as catalog.Pack compresses them.
+	Packed []byte `msgpack:"packed"`
 }
 
 // BackupDefineResult is the answer to BackupDefine.

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"warren/ctl/admin"
@@ -44,6 +45,15 @@ func (a *attempt) read(ctx context.Context, q *destination, block int, buffer []
 	}
 	return data, nil
 }
+
+// isRelated reports whether the cluster once had the backup's definitions: it is the backup's own cluster, or has replaced that one.
+func (a *attempt) isRelated() bool {
+	own := a.cluster.info
+	return a.out.Backup.Cluster == own.ID || slices.Contains(own.Predecessors, a.out.Backup.Cluster)
+}
+
+// isWhole reports whether neither the restore nor the backup is limited to some virtual hosts.
+func (a *attempt) isWhole() bool { return len(a.VHosts) == 0 && len(a.out.Backup.VHosts) == 0 }
 
 // note adds a line to the result's Notes.
 func (a *attempt) note(format string, args ...any) {

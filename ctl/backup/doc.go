@@ -14,7 +14,8 @@
 //   - Objects are the definitions of package catalog. Wanted objects are the backup's, and present ones the cluster's. Late
 //     objects, such as shovels, publish by themselves and are created after the queues are filled; all others are early.
 //   - The record has the run's holds, which keep shovels from running, or queues from expiring. A queue that is held back is something
-//     else: it gets no messages in this attempt. A transfer, or mover, is a shovel or a federation upstream.
+//     else: it gets no messages in this attempt. A transfer, or mover, is a shovel or a federation upstream. A transfer
+//     that reads another broker has a hold of its own, which outlasts the restore.
 //   - Letters include the delayed messages that are due. A target is a queue that they or a shovel can reach.
 //   - A gap is a missing exchange, queue, binding or policy through which messages would be routed.
 //   - A queue's account says how many restored messages it holds, and how many were consumed, dropped or passed on. If the

@@ -42,6 +42,7 @@ func (r *restoreJob) plan(ctx context.Context, sh *candidates) error {
 		return err
 	}
 	r.noteMissing(sh)
+	r.noteLostBefore(sh)
 	r.selectQueues(sh)
 	if err := r.checkServesClients(); err != nil {
 		return err
@@ -80,13 +81,15 @@ func (r *restoreJob) plan(ctx context.Context, sh *candidates) error {
 	if err := r.twinPlanner.planPositions(); err != nil {
 		return err
 	}
+	if err := r.objects.planForeignSources(ctx); err != nil {
+		return err
+	}
 	if err := r.targets.predictDrops(ctx); err != nil {
 		return err
 	}
 	r.planKeeps() // the queues that must not expire during the restore
 	r.run.targets = holdsOn(r.targets.limitWaived, func(q admin.BackupQueue) (string, string) { return q.VHost, q.Name })
 	r.forwarder.reportHeldShovels()
-	r.twinPlanner.warnOfSharedQueues()
 	r.run.noteOtherRestores()
 	r.foreseeOffsets()
 	return nil
@@ -323,6 +326,12 @@ func (r *restoreJob) planObjects(ctx context.Context) error {
 	}
 	present, err := presentObjects(ctx, r.cluster, b)
 	if err != nil {
+		return err
+	}
+	if err := r.objects.checkLoadedDefinitions(ctx, present); err != nil {
+		return err
+	}
+	if err := r.objects.leaveOutRemovedRights(ctx, present); err != nil {
 		return err
 	}
 	r.objects.leaveOutSuperseded(present)

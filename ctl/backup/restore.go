@@ -39,6 +39,10 @@ type RestoreOptions struct {
 	Sealed, SkipVerify bool
 	// ForwardAnyway lets messages move on to other queues although the restore is incomplete.
 	ForwardAnyway bool
+	// StartShovels starts all restored shovels and federation links, also those that take messages from another broker.
+	StartShovels bool
+	// RestoreRights brings back the users and permissions that were removed from the cluster since the backup.
+	RestoreRights bool
 	// Reread, if not nil, is asked for the records of a block that is damaged in the directory. It returns none if they are gone for good.
 	// It may be called from several goroutines.
 	Reread func(context.Context, *archive.Queue, archive.Block) ([]byte, error)

@@ -11,21 +11,50 @@ import (
 	"warren/metadata/state"
 )
 
-// This file tells the operator how a restore changes access rights, and removes the rights of the default user guest where the backup does
-// not have them.
+// This file tells the operator how a restore changes access rights. It leaves out the rights that were removed since the backup, and removes
+// those of the default user guest where the backup does not have them.
+
+// leaveOutRemovedRights keeps a restore from giving access back that an operator has taken away since the backup. A cluster keeps no record
+// of such removals, but a related cluster once had all of the backup's users and rights, so those that it lacks were removed.
+func (s *objectSet) leaveOutRemovedRights(ctx context.Context, present []catalog.Object) error {
+	if s.RestoreRights || s.Queue != "" || !s.isRelated() {
+		return nil
+	}
+	var atDeletion []catalog.Object
+	if len(catalog.MissingVHosts(s.wanted, present)) > 0 {
+		err := s.cluster.onAnyNode(ctx, func(ctx context.Context, n admin.Node) (err error) {
+			atDeletion, err = admin.BackupDeletedRights.All(ctx, n, admin.None{})
+			if admin.CodeOf(err) == admin.CodeUnsupported { // the rights are unknown, and so are left out
+				return nil
+			}
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("list the permissions of deleted virtual hosts: %w", err)
+		}
+	}
+	var removed []catalog.Object
+	s.wanted, removed = catalog.WithoutRemovedRights(s.wanted, present, atDeletion)
+	for _, o := range removed {
+		s.tellOperator("left out, because this cluster has removed that since the backup: %s", catalog.Describe(o))
+	}
+	if len(removed) > 0 {
+		s.note("users and rights that were removed since the backup are left out (%d); add_user and set_permissions give access again, "+
+			"and so does a restore with --restore-rights", len(removed))
+	}
+	return nil
+}
 
 // planRights reports the rights that the restore will change, and decides whether guest is deleted or loses its permission. It reports
 // beforehand, because a repeated restore would find no difference to report. all are the objects of the backup, present those of the
 // cluster, and absent those that the restore will create.
 func (s *objectSet) planRights(all, present, absent []catalog.Object) {
 	b, own := s.out.Backup, s.cluster.info
-	related := b.Cluster == own.ID || slices.Contains(own.Predecessors, b.Cluster) // the cluster once had the backup's users
-	for _, grant := range catalog.GrantWarnings(absent, present, related, s.out.Resumed) {
+	for _, grant := range catalog.GrantWarnings(absent, present, s.isRelated(), s.out.Resumed) {
 		s.tellOperator("%s", grant)
 	}
-	// whole means that neither the restore nor the backup is limited to some virtual hosts. ExtraUserWarnings names the cluster's users that the
-	// restore does not bring.
-	whole := len(s.VHosts) == 0 && len(b.VHosts) == 0
+	// ExtraUserWarnings names the cluster's users that the restore does not bring.
+	whole := s.isWhole()
 	if whole && !s.rehearsal {
 		s.out.Notes = append(s.out.Notes, catalog.ExtraUserWarnings(s.wanted, present)...)
 	}

@@ -39,16 +39,6 @@ func (k *twinPlanner) hasOwnSite(t catalog.TransferPair) bool {
 	return t.Current.Site == own.Name || t.Current.Site == state.TaggedSite(own.Name, own.ID)
 }
 
-// warnOfSharedQueues warns that restored shovels and links would share their queues at other brokers with those of the original
-// cluster, if that still runs.
-func (k *twinPlanner) warnOfSharedQueues() {
-	if !k.rehearsal && k.out.Backup.Cluster != k.cluster.info.ID &&
-		slices.ContainsFunc(k.objects.late, catalog.HasRemoteHost) {
-		k.tellOperator("the restored shovels and federation links use the same queues at other brokers as those of cluster "+
-			"%q; if that still runs, each cluster gets only a part of the messages", k.out.Backup.ClusterName)
-	}
-}
-
 // planSites gives each twin the site that it had in the backup, so that it reads its old queues again. Where that is
 // impossible, it reports the loss: the twin would use queues named after the present cluster, and leave the old ones
 // behind.
@@ -117,16 +107,15 @@ func (k *twinPlanner) takesPosition(t catalog.TransferPair) bool {
 	if !ok {
 		return false
 	}
-	own, subject := k.cluster.info, catalog.Describe(t.Object)
+	subject := catalog.Describe(t.Object)
 	// streams has the twin's source stream if this attempt fills it from the beginning: the stream has no messages of its own, and no
 	// earlier attempt has begun in it.
 	streams := filter(k.queues.active(), func(q *destination) bool {
 		return q.Name == archive.Name{VHost: vhost, Name: name} && isStream(q.source.Type) && q.ownMessages == 0 && !q.earlier.Begun
 	})
 	// carriesOn is true if the twin already continues the work of the backup's shovel, so that its own position is at least as good.
-	related := k.out.Backup.Cluster == own.ID || slices.Contains(own.Predecessors, k.out.Backup.Cluster)
 	hasSavedSite := t.Current.Site == t.Saved.Site && (!k.hasOwnSite(t) || k.out.Resumed)
-	carriesOn := related || hasSavedSite
+	carriesOn := k.isRelated() || hasSavedSite
 	if *t.Saved.Position == state.UnknownPosition(name) { // the backup does not know how far the shovel had come
 		return len(streams) > 0 && local || !local && !carriesOn
 	}

@@ -122,6 +122,8 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 				&cli.BoolFlag{Name: "allow-overflow", Usage: "go on although other messages may be pushed over a length limit"},
 				&cli.BoolFlag{Name: "reset-expiry", Usage: "with --queue: restore expired messages too; only the queue's message-ttl applies, from now on"},
 				&cli.BoolFlag{Name: "forward-anyway", Usage: "start shovels and send due messages although the restore is not complete"},
+				&cli.BoolFlag{Name: "start-shovels", Usage: "in another cluster, also start the shovels and federation links that take messages from other brokers"},
+				&cli.BoolFlag{Name: "restore-rights", Usage: "in the same cluster, also bring back the users and permissions that were removed since the backup"},
 				&cli.BoolFlag{Name: "dry-run", Usage: "read the backup, say what would be restored, and change nothing"},
 			})...),
 		},
@@ -414,6 +416,8 @@ func (c *backupCall) restore(ctx context.Context) error {
 		AllowOverflow: c.cc.Bool("allow-overflow"),
 		ResetExpiry:   c.cc.Bool("reset-expiry"),
 		ForwardAnyway: c.cc.Bool("forward-anyway"),
+		StartShovels:  c.cc.Bool("start-shovels"),
+		RestoreRights: c.cc.Bool("restore-rights"),
 		OnObstacle:    func(text string) { c.printInfo("Warning: %s", text) },
 		OnChange:      func(text string) { c.printInfo("Note: %s", text) },
 	}

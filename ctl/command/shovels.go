@@ -10,10 +10,10 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// This file has the commands of RabbitMQ's shovel plugin, which show, restart and delete shovels.
+// This file has the commands of RabbitMQ's shovel plugin, which show, restart and delete shovels, and the command that starts held ones.
 
 func shovelCommands() []command {
-	return []command{shovelStatusCommand(), restartShovelCommand(), deleteShovelCommand()}
+	return []command{shovelStatusCommand(), restartShovelCommand(), deleteShovelCommand(), startHeldCommand()}
 }
 
 func shovelColumns() []column[info.Shovel] {
@@ -90,4 +90,44 @@ func deleteShovelCommand() command {
 			return rewordNoShovel(c, c.clearParameter(ctx, node, shovelNamed(c)))
 		}),
 	}
+}
+
+func startHeldCommand() command {
+	return command{
+		name: "start_held", tools: []string{toolCtl}, group: groupParameters,
+		summary: "Starts shovels and federation upstreams that a restore has held because they take messages from another broker",
+		usage:   "[--vhost <vhost>] <name> | --all", flags: []flag{{"all", 0, flagBool}}, most: 1, running: true,
+		details: []string{"<name>", "the shovel or upstream to start", "--all", "start all held ones, in every virtual host unless --vhost names one"},
+		run: withClient(func(ctx context.Context, c *call, node Client) error {
+			only, err := heldSelection(c)
+			if err != nil {
+				return err
+			}
+			started, err := admin.StartHeld.Ask(ctx, node, only)
+			switch {
+			case admin.CodeOf(err) == admin.CodeNotFound:
+				return errorf(exitUnavailable, "vhost %q has no shovel or federation upstream %q; rabbitmqctl list_parameters shows the names", only.VHost, only.Name)
+			case err == nil && len(started) == 0:
+				c.printInfo("Nothing was started, because no such shovel or federation upstream is held")
+			}
+			for _, p := range started {
+				c.printInfo("Started %s %q in vhost %q", p.Component, p.Name, p.VHost)
+			}
+			return err
+		}),
+	}
+}
+
+// heldSelection returns what start_held is to start. An empty name, as from an unset variable in a script, must not select everything.
+func heldSelection(c *call) (admin.ObjectName, error) {
+	_, hasVHost := c.text["vhost"]
+	switch all := c.set["all"]; {
+	case all && len(c.args) == 0 && !hasVHost:
+		return admin.ObjectName{}, nil
+	case all && len(c.args) == 0 && c.vhost != "":
+		return admin.ObjectName{VHost: c.vhost}, nil
+	case !all && len(c.args) == 1 && c.args[0] != "" && c.vhost != "":
+		return admin.ObjectName{VHost: c.vhost, Name: c.args[0]}, nil
+	}
+	return admin.ObjectName{}, errorf(exitUsage, "start_held takes either the name of a shovel or federation upstream, or --all; no name may be empty")
 }

@@ -36,6 +36,8 @@ func (a backupAdmin) handlers() []admin.Handler {
 		admin.HandleList(admin.BackupFates, a.backupFates),
 		admin.HandleList(admin.BackupObjects, a.backupObjects),
 		admin.HandleList(admin.BackupDefaults, a.backupDefaults),
+		admin.HandleList(admin.BackupDeletedRights, a.backupDeletedRights),
+		admin.HandleList(admin.BackupOverridden, a.backupOverridden),
 		admin.HandleAction(admin.BackupPutUser, a.backupPutUser),
 		admin.HandleChangingQuery(admin.BackupDefine, a.backupDefine),
 		admin.HandleList(admin.BackupSurvey, forwarded(a, admin.BackupSurvey.All, copyaccess.Backups.Survey)),
@@ -101,8 +103,8 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 		}
 		c = admin.BackupClusterInfo{
 			ID: s.ClusterID(), Name: s.ClusterName(), Node: a.cfg.Node, Addresses: map[string]string{},
-			KeepsSurplus: true,
-			DefaultType:  a.cfg.Config.QueueTypes.Default, Predecessors: analysis.Predecessors(s), Seal: s.Seal(),
+			KeepsSurplus: true, CanHold: s.FeatureEnabled(state.FeatureRelease9),
+			DefaultType: a.cfg.Config.QueueTypes.Default, Predecessors: analysis.Predecessors(s), Seal: s.Seal(),
 			Version: a.cfg.Version, LoadsDefinitions: a.cfg.Config.LoadsDefinitions(), StaticShovels: len(a.cfg.Config.Shovels),
 		}
 		if s.FeatureEnabled(state.FeatureRelease9) {

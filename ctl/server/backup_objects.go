@@ -11,6 +11,7 @@ import (
 	"warren/ctl/definitions"
 	"warren/ctl/definitions/check"
 	"warren/ctl/definitions/configured"
+	"warren/dataplane/broker/config"
 	"warren/metadata/state"
 )
 
@@ -109,4 +110,44 @@ func (a backupAdmin) backupPutUser(ctx context.Context, o admin.BackupObject) er
 		return admin.Errorf(admin.CodeBadRequest, "%s is no user that this version can read", catalog.Describe(o))
 	}
 	return a.propose(ctx, put)
+}
+
+// backupDeletedRights lists the rights that deleted virtual hosts had at their deletion.
+func (a backupAdmin) backupDeletedRights(ctx context.Context, _ admin.None) ([]admin.BackupObject, error) {
+	now, err := a.currentImage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return catalog.RightsAtDeletion(now.State())
+}
+
+// backupOverridden compares a backup with the definitions that a node loads at its start. Only that node can read them.
+func (a backupAdmin) backupOverridden(ctx context.Context, r admin.BackupOverriddenRequest) ([]string, error) {
+	if r.Node != a.cfg.Node {
+		return admin.BackupOverridden.All(ctx, a.peer(r.Node), r)
+	}
+	cfg := a.cfg.Config
+	if !cfg.LoadsDefinitions() || cfg.Witness {
+		return nil, nil
+	}
+	saved, err := catalog.Unpack(r.Packed)
+	if err != nil {
+		return nil, admin.Errorf(admin.CodeBadRequest, "%v", err)
+	}
+	all, err := configured.Load(ctx, cfg)
+	if err != nil {
+		return nil, admin.Errorf(admin.CodeRefused, "%v", err)
+	}
+	nodes, err := config.ParseNodeMap(cfg.DefinitionsNodes)
+	if err != nil {
+		return nil, admin.Errorf(admin.CodeRefused, "%v", err)
+	}
+	image, err := a.currentImage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	now := image.State()
+	return catalog.Overridden(saved, now, catalog.LoadedFile{
+		All: all, NextStart: configured.NewFile(all, cfg, a.cfg.Node).Pending(now).Definitions, MapNodes: nodes, Hash: configured.Hasher(cfg),
+	})
 }

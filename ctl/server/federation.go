@@ -71,7 +71,13 @@ func linkID(k bridge.Key) string {
 func (a bridgeAdmin) restartLink(_ context.Context, l admin.ObjectName) error {
 	if jobs := a.n.Jobs(); jobs != nil {
 		for _, s := range jobs.Statuses(federation.QueueLink, federation.ExchangeLink) {
-			if linkID(s.Key) == l.Name && jobs.Restart(s.Key) {
+			if linkID(s.Key) != l.Name {
+				continue
+			}
+			if link, ok := s.Details.(federation.Link); ok && link.Record.Held {
+				return heldRefusal(link.Record)
+			}
+			if jobs.Restart(s.Key) {
 				return nil
 			}
 		}

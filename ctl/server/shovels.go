@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"warren/ctl/admin"
@@ -21,6 +22,7 @@ func (a bridgeAdmin) handlers() []admin.Handler {
 		admin.HandleList(admin.ShovelsOfNode, a.shovelsOfNode),
 		admin.HandleList(admin.DefinedShovels, a.definedShovels),
 		admin.HandleAction(admin.RestartJob, a.restartJob),
+		admin.HandleChangingQuery(admin.StartHeld, a.startHeld),
 		admin.HandleAction(admin.RestartLink, a.restartLink),
 		admin.HandleList(admin.LinksOfNode, a.linksOfNode),
 		admin.HandleList(admin.DefinedLinks, a.definedLinks),
@@ -65,13 +67,55 @@ func describeShovelEndpoints(out *info.Shovel, s parameter.Shovel) {
 
 // restartJob restarts the job of a runtime parameter, such as a shovel. If the job runs on another node, it forwards the request there.
 func (a bridgeAdmin) restartJob(ctx context.Context, p admin.ParameterName) error {
+	var found *state.Parameter
+	a.n.View(func(s *state.State) { found, _ = s.Parameter(p.VHost, p.Component, p.Name) })
+	if found != nil && found.Held {
+		return heldRefusal(found)
+	}
 	if jobs := a.n.Jobs(); jobs != nil && jobs.Restart(bridge.Key{Kind: p.Component, VHost: p.VHost, Name: p.Name}) {
 		return nil
 	}
-	var found *state.Parameter
-	a.n.View(func(s *state.State) { found, _ = s.Parameter(p.VHost, p.Component, p.Name) })
 	if found == nil || found.Runner.Node == "" || found.Runner.Node == a.cfg.Node {
 		return admin.Errorf(admin.CodeNotFound, "%s '%s' in vhost '%s'", p.Component, p.Name, p.VHost)
 	}
 	return admin.RestartJob.Do(ctx, a.peer(found.Runner.Node), p)
+}
+
+// heldRefusal refuses to restart the job of a held parameter. Scripts restart every job that is down, and must not end the hold by that.
+func heldRefusal(p *state.Parameter) error {
+	return admin.Errorf(admin.CodeRefused, "%s '%s' in vhost '%s' was not restarted: %s", p.Component, p.Name, p.Vhost, bridge.RestoredReason)
+}
+
+// startHeld ends the holds of the selected shovels and upstreams in one change.
+func (a bridgeAdmin) startHeld(ctx context.Context, only admin.ObjectName) (started []admin.ParameterName, _ error) {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
+	}
+	var selected []*state.Parameter
+	hasVHost := false
+	a.n.View(func(s *state.State) {
+		selected = slices.Clone(s.AllParameters())
+		_, hasVHost = s.Vhost(only.VHost)
+	})
+	if only.VHost != "" && !hasVHost {
+		return nil, noVhost(only.VHost)
+	}
+	selected = slices.DeleteFunc(selected, func(p *state.Parameter) bool {
+		movesMessages := p.Component == parameter.ComponentShovel || p.Component == parameter.ComponentUpstream
+		return !movesMessages || (only.VHost != "" && p.Vhost != only.VHost) || (only.Name != "" && p.Name != only.Name)
+	})
+	if only.Name != "" && len(selected) == 0 {
+		return nil, admin.Errorf(admin.CodeNotFound, "shovel or federation upstream '%s' in vhost '%s'", only.Name, only.VHost)
+	}
+	var commands []state.Command
+	for _, p := range selected {
+		if p.Held {
+			commands = append(commands, &state.StartParameter{Vhost: p.Vhost, Component: p.Component, Name: p.Name})
+			started = append(started, admin.ParameterName{VHost: p.Vhost, Component: p.Component, Name: p.Name})
+		}
+	}
+	if err := a.proposeAtomically(ctx, commands); err != nil {
+		return nil, accessRefusal(err)
+	}
+	return started, nil
 }

@@ -94,10 +94,10 @@ func TestRestoreNamesTheRightsThatComeBack(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		n, b := purgedAfterBackup(t)
 		must(t, order(n, admin.ClearPermissions, info.Permission{User: "guest", VHost: "/"}))
-		_, said := b.foretold(backup.RestoreOptions{})
+		_, said := b.foretold(backup.RestoreOptions{RestoreRights: true})
 		says(t, said, `user "guest" gets permissions in vhost "/": configure ".*"`)
 		must(t, order(n, admin.DeleteUser, admin.ObjectName{Name: "guest"}))
-		_, said = b.foretold(backup.RestoreOptions{IfNotEmpty: backup.Skip})
+		_, said = b.foretold(backup.RestoreOptions{IfNotEmpty: backup.Skip, RestoreRights: true})
 		says(t, said, `comes back with its old password and the tags ["administrator"]`)
 	})
 }

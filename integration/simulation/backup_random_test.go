@@ -131,7 +131,7 @@ func restoreWithCrashes(t *testing.T, rng *rand.Rand, c *Cluster, dir string) (c
 		var err error
 		go func() {
 			defer close(done)
-			r, err = b.tryRestore(ctx, backup.RestoreOptions{})
+			r, err = b.tryRestore(ctx, backup.RestoreOptions{StartShovels: true})
 		}()
 		select {
 		case <-done:

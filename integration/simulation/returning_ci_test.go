@@ -117,6 +117,43 @@ func TestStandbyWaitsForABacklogThatMayReturn(t *testing.T) {
 	})
 }
 
+func TestRestoreNamesTheBackupOfABacklogThatWasGivenUp(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b, whole := tool{dir: t.TempDir()}, ""
+		_, holder, other := serving(t, 1, 3).strandBacklog(func(n *Node) { b.node = n; whole = b.create().ID })
+		partial, err := b.tryCreate(t.Context(), backup.CreateOptions{})
+		must(t, err)
+		says(t, []string{fmt.Sprint(partial.Missing)}, "rabbitmqctl forget_cluster_node "+holder.Name()+" --force")
+		time.Sleep(time.Minute)
+		must(t, order(other, admin.ForgetNode, admin.Removal{Name: holder.Name(), Force: true}))
+		other.historySays("200 are lost")
+		b.create()
+		b.node = serving(t, 2, 3).Nodes[0]
+		says(t, b.restore(backup.RestoreOptions{}).Notes, "The earlier backup "+whole+" has 200 messages of the queue that this one lacks")
+		b.restore(backup.RestoreOptions{Selection: backup.Selection{ID: whole, Queue: "q"}, IfNotEmpty: backup.Append})
+		b.node.holdsNumbers("q", 200, 210, 0, 200)
+	})
+}
+
+func TestSwitchIsRefusedButAForcedTakeOverGetsTheBacklog(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := twoSites(t, 1, 3, 1)
+		_, holder, other := s.primary.strandBacklog(func(*Node) { s.follow(); s.awaitCut() })
+		s.primary.Nodes = slices.DeleteFunc(slices.Clone(s.primary.Nodes), func(n *Node) bool { return n == holder })
+		for _, o := range []standby.PromoteOptions{{}, {Force: true}, {Complete: true}} {
+			s.refuses(o, "rabbitmqctl forget_cluster_node "+holder.Name())
+		}
+		publish(t, other.channel(), "q", 210, 211) // the primary still serves
+		s.await("a cut with the new message", func(r *standby.Record) bool { return r.Partial != nil && r.Partial.Messages == 11 })
+		for _, n := range s.primary.Nodes {
+			n.Kill()
+		}
+		s.refuses(standby.PromoteOptions{Force: true}, "gives up the 200 messages")
+		s.mustPromote(standby.PromoteOptions{Force: true, Complete: true})
+		s.target.Nodes[0].holdsNumbers("q", 0, 200)
+	})
+}
+
 func TestAlterationCountsABacklogThatMayReturn(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		_, holder, other := serving(t, 1, 3).strandBacklog(func(*Node) {})

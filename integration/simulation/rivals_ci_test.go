@@ -22,7 +22,9 @@ func TestStagedRestoredCopySharesAShovelsQueueAndSaysSo(t *testing.T) {
 		dir := t.TempDir()
 		tool{node: n, dir: dir}.create()
 		var told []string
-		_, err := tool{node: twin, dir: dir}.tryRestore(t.Context(), backup.RestoreOptions{OnChange: func(text string) { told = append(told, text) }})
+		_, err := tool{node: twin, dir: dir}.tryRestore(t.Context(), backup.RestoreOptions{
+			StartShovels: true, OnChange: func(text string) { told = append(told, text) },
+		})
 		must(t, err)
 		says(t, told, "each cluster gets only a part")
 		n.shovelBecomes("blocked")

@@ -8,6 +8,7 @@ import (
 	"warren/ctl/definitions/check"
 	"warren/dataplane/broker/declare"
 	"warren/metadata/base/must"
+	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
@@ -94,5 +95,16 @@ func TestDefinitionsBeyondTheirLimitAreConverted(t *testing.T) {
 	must.Succeed(t, err)
 	if len(lost) > 0 || len(objects) != 3 || objects[1].Kind != Queue || objects[2].Kind != VHostLimits {
 		t.Errorf("got %+v, and lost %q", objects, lost)
+	}
+}
+
+func TestDeclaredQueuesHaveTheirPolicies(t *testing.T) {
+	limit := state.Policy{Vhost: "/", Name: "p", Pattern: "^q", ApplyTo: policy.ApplyToAll, Definition: policy.Definition{{Key: "message-ttl", Value: "5"}}}
+	objects, err := Export(cluster(t, state.SupportedFeatures(), &state.SetPolicy{Policy: limit}, &state.DeclareQueue{Vhost: "/", Name: "q", Durable: true}))
+	must.Succeed(t, err)
+	queues, err := DeclaredQueues(objects)
+	must.Succeed(t, err)
+	if len(queues) != 1 || queues[0].Policy != "p" {
+		t.Errorf("the catalog has the queues %+v", queues)
 	}
 }

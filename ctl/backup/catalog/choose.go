@@ -112,6 +112,15 @@ func dropDeadLettering(q *state.DeclareQueue) error {
 // keyOf is what identifies an object in a catalog.
 func keyOf(o Object) [4]string { return [4]string{o.Kind, o.VHost, o.Name, o.Detail} }
 
+// keysOf returns the set of the objects' keys.
+func keysOf(objects []Object) map[[4]string]bool {
+	keys := make(map[[4]string]bool, len(objects))
+	for _, o := range objects {
+		keys[keyOf(o)] = true
+	}
+	return keys
+}
+
 // Compare returns the wanted objects that are not present, and those that are present in another form. With overDefaults, a present object
 // that is still a new cluster's default counts as absent.
 func Compare(wanted, present []Object, overDefaults bool) (absent, differing []Object) {

@@ -38,13 +38,31 @@ func newConverter(clusterName string) (*converter, error) {
 
 // DeclaredQueues returns the queues of a catalog under their policies, as a single node would have them.
 func DeclaredQueues(objects []Object) ([]*state.Queue, error) {
+	s, err := metadataOf(objects)
+	if err != nil {
+		return nil, err
+	}
+	return s.Queues(), nil
+}
+
+// metadataOf returns the metadata of a single node into which the objects were restored.
+func metadataOf(objects []Object) (*state.State, error) {
 	c, err := newConverter("backup")
 	if err != nil {
 		return nil, err
 	}
-	checked := check.Restore(AsRestorables(objects), c.trial.State().Image(), state.Quotas{}, check.Options{Node: c.node})
-	err = c.do(checked.Commands...)
-	return c.trial.State().Queues(), err
+	empty := c.trial.State()
+	checked := check.Restore(AsRestorables(objects), empty.Image(), state.Quotas{Vhosts: state.NoQuota}, check.Options{Node: c.node})
+	return afterImport(empty, checked.Commands)
+}
+
+// afterImport returns the metadata after an import of the commands. Unlike a state.Trial, it applies the policies to the queues.
+func afterImport(before *state.State, commands []state.Command) (*state.State, error) {
+	all, err := state.NewImport(commands)
+	if err != nil {
+		return nil, err
+	}
+	return state.Try(before, func() error { return nil }, all)
 }
 
 // FromDefinitions makes a catalog from the JSON definitions of an old backup that has no catalog. lost names the definitions that cannot be

@@ -71,10 +71,14 @@ func (e *exporter) access() {
 		e.add(Object{Kind: VHost, VHost: v.Name},
 			&state.PutVhost{Name: v.Name, Description: v.Description, Tags: orNil(v.Tags), DefaultQueueType: v.DefaultQueueType})
 	}
-	for _, p := range e.s.AllPermissions() {
+	e.rights(e.s.AllPermissions(), e.s.TopicPermissions())
+}
+
+func (e *exporter) rights(permissions []*state.Permission, topics []*state.TopicPermission) {
+	for _, p := range permissions {
 		e.add(Object{Kind: Permission, VHost: p.Vhost, Name: p.User}, &state.SetPermission{Permission: *p})
 	}
-	for _, p := range e.s.TopicPermissions() {
+	for _, p := range topics {
 		e.add(Object{Kind: TopicPermission, VHost: p.Vhost, Name: p.User, Detail: p.Exchange},
 			&state.SetTopicPermission{Permission: *p})
 	}

@@ -36,10 +36,7 @@ func SourceOf(o Object) (exchange string, ok bool) {
 
 // Without returns the objects that are not among others. It reuses the memory of objects.
 func Without(objects, others []Object) []Object {
-	gone := map[[4]string]bool{}
-	for _, o := range others {
-		gone[keyOf(o)] = true
-	}
+	gone := keysOf(others)
 	return slices.DeleteFunc(objects, func(o Object) bool { return gone[keyOf(o)] })
 }
 
@@ -190,12 +187,38 @@ func SupersededBindings(wanted, present []Object, resumed bool) []Object {
 	})
 }
 
-// HasRemoteHost reports whether an object is a shovel or an upstream that names a host.
-func HasRemoteHost(o Object) bool {
+// SourceURIs returns the addresses from which a shovel or an upstream takes messages. It returns none for another object, and for a
+// definition that cannot be read, because such a definition does not run.
+func SourceURIs(o Object) []parameter.URI {
 	set, ok := command[*state.SetParameter](o)
 	if !ok {
+		return nil
+	}
+	if set.Component == parameter.ComponentShovel {
+		s, _ := parameter.ParseShovel(set.Value)
+		return s.Source.URIs
+	}
+	uris, _ := parameter.Addresses(set.Component, set.Value)
+	return uris
+}
+
+// IsHeld reports whether an object is a shovel or an upstream that waits for an operator to start it.
+func IsHeld(o Object) bool {
+	if !IsTransfer(o) {
 		return false
 	}
-	uris, _ := parameter.Addresses(set.Component, set.Value) // an unreadable definition yields no URIs
-	return slices.ContainsFunc(uris, func(u parameter.URI) bool { return !u.IsLocal })
+	set, ok := command[*state.SetParameter](o)
+	return ok && set.Held
+}
+
+// WithHold returns a shovel or an upstream that is held once it is created, or with false one that runs.
+func WithHold(o Object, held bool) (Object, error) {
+	set, ok := command[*state.SetParameter](o)
+	if !ok || set.Held == held {
+		return o, nil
+	}
+	set.Held = held
+	data, err := state.Encode(set, state.Request{})
+	o.Commands = [][]byte{data}
+	return o, err
 }

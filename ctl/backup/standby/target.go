@@ -102,6 +102,7 @@ func (p *promotion) restoreOptions(cut *Cut) backup.RestoreOptions {
 	o := p.o.Restore
 	o.Dial, o.ID, o.MapNodes = p.target.Dial, cut.Backup, p.MapNodes
 	o.OnObstacle, o.Sealed = p.warn, true
+	o.StartShovels, o.RestoreRights = true, true // the target replaces the primary, and is to have all that the primary has
 	return o
 }
 

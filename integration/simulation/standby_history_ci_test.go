@@ -196,6 +196,13 @@ func (h *standbyHistory) checkDirectory() {
 	must(h.t, err)
 	h.checkFiles(h.t, h.dir, r.Complete.Backup, h.promised(r.Complete.Moment, h.cutEnded(r.Complete)))
 	h.checkSettled(r.Complete)
+	status, err := standby.ReadStatus(h.dir)
+	must(h.t, err)
+	for _, kept := range status.Kept {
+		if !kept.IsLoss() {
+			h.t.Errorf("nobody purges or deletes, and yet the standby keeps %s", kept)
+		}
+	}
 }
 
 func (h *standbyHistory) checkSettled(cut *standby.Cut) {

@@ -14,6 +14,8 @@ import (
 	"warren/ctl/backup/standby"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/queue/selection"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // keeps waits until two further cuts are made and swept, and then compares the kept messages with lines such as "5 purged q".
@@ -144,6 +146,22 @@ func TestStandbyReleasesKeptMessages(t *testing.T) {
 	})
 }
 
+// A replay may bring back only some of the purged messages, so the standby keeps all of them. The replay itself is no removal.
+func TestStandbyKeepsPurgedMessagesThroughAReplay(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, _ := followed(t, 1)
+		n := s.primary.Nodes[0]
+		n.purge("q")
+		s.keeps("5 purged q")
+		(&removalHistory{c: s.primary, client: n}).runTask(selection.TaskRequest{
+			VHost: "/", Queue: "q", Removed: &selection.Removals{Causes: backingqueue.ByOperator}, Destination: &selection.Destination{To: "q"},
+		})
+		s.keeps("5 purged q")
+		n.holdsNumbers("q", 0, 5)
+		s.keeps("5 purged q")
+	})
+}
+
 func TestStandbyKeepsNothingOfOrdinaryWork(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s, _ := followed(t, 1)
@@ -221,6 +239,26 @@ func TestPruneKeepsTheLastBackupBeforeAPurge(t *testing.T) {
 		must(t, err)
 		if p := night(); p.Kept != 1 {
 			t.Errorf("after the erasure, prune gives %+v", p)
+		}
+	})
+}
+
+func TestBackupSeesAPurgeBeforeTheMetadataDo(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := serving(t, 1, 3)
+		n := c.Nodes[0]
+		must(t, setPolicy(n, mirrored))
+		c.fill(n, "q", 5)
+		n.seesInSync(2) // the backup reads a mirror
+		n.purge("q")
+		publish(t, n.channel(), "q", 5, 6)
+		n.purge("q") // the master records this purge only after a pause
+		saved := tool{node: n, dir: t.TempDir()}.create().Queues[0].PurgedAt
+		recorded := func() clock.Even { return n.metadataNow().Queues()[0].PurgedAt }
+		early := recorded()
+		time.Sleep(2 * time.Second)
+		if late := recorded(); saved <= early || saved != late {
+			t.Errorf("the backup has the time %d, and the metadata had %d and then %d", saved, early, late)
 		}
 	})
 }

@@ -215,3 +215,18 @@ func TestWhichPartsAreGivenUp(t *testing.T) {
 	}
 	wantGone("with too many parts", surplusParts(parts, share{1000, 1000}), "5000")
 }
+
+// BenchmarkRetentionOfARound measures what the rule adds to each round of a follower whose 10,000 queues are only consumed.
+func BenchmarkRetentionOfARound(b *testing.B) {
+	backups := []*Backup{{ID: "2"}, {ID: "1"}}
+	for id := range uint64(10_000) {
+		for i, cut := range backups {
+			cut.Queues = append(cut.Queues, *with(holding(uint64(10-5*i), 20), func(q *Queue) { q.ID = id }))
+		}
+	}
+	for b.Loop() {
+		if len(queuesInDoubt(backups)) > 0 {
+			b.Fatal("the rule finds a last copy")
+		}
+	}
+}

@@ -77,7 +77,7 @@ func TestBackupCommandLinesWithABucket(t *testing.T) {
 	run("verify s3://backups/clear", exitDataErr, second+"-000001.messages is missing")
 	run("pull s3://backups/clear @damaged", exitDataErr, "All else was downloaded")
 
-	clear(variables)
+	delete(variables, "AWS_SECRET_ACCESS_KEY")
 	run("push @dir s3://backups/w", exitUsage, "needs credentials")
 }
 

@@ -37,7 +37,7 @@ type Settings struct {
 	Getenv func(string) string
 	// UseRole takes the credentials of the machine's or the pod's role, which means asking the cloud's metadata service.
 	UseRole bool
-	// Dial, if not nil, opens all connections.
+	// Dial, if not nil, opens all connections, and no proxy is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
@@ -152,9 +152,9 @@ func (s Settings) transport() (*http.Transport, error) {
 			return nil, fmt.Errorf("AWS_CA_BUNDLE: %s has no certificate in PEM format", file)
 		}
 	}
-	dial := s.Dial
-	if dial == nil {
-		dial = t.DialContext
+	dial := t.DialContext
+	if s.Dial != nil {
+		dial, t.Proxy = s.Dial, nil
 	}
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)

@@ -217,7 +217,7 @@ func TestBackupWithoutItsListStopsDeletions(t *testing.T) {
 // A bucket's rule may expire any object.
 func TestPushReplacesMissingObjects(t *testing.T) {
 	inBothSites(t, func(t *testing.T, s *site) {
-		_, block := s.backUp()
+		id, block := s.backUp()
 		s.backUp(block)
 		s.push()
 		keys := s.keys()
@@ -230,10 +230,8 @@ func TestPushReplacesMissingObjects(t *testing.T) {
 		s.wholeBackups()
 
 		s.store.Put(s.dataKey(block), []byte("cut"))
-		for _, err := range must.Value(s.tryPush())(t).Failed {
-			requireError(t, err, "it has 3 bytes instead of")
-			s.store.Delete(s.dataKey(block))
-		}
+		requireError(t, must.Value(s.tryPush())(t).Failed[id], "it has 3 bytes instead of")
+		s.store.Delete(s.dataKey(block))
 		s.push()
 	})
 }

@@ -20,7 +20,7 @@ import (
 
 // useStore gives the page's commands an object store, and the files with the keys that they name.
 func (p *backupPage) useStore(endpoint string) {
-	key := must.Value(age.GenerateX25519Identity())(p.t)
+	key := must.Value(age.GenerateHybridIdentity())(p.t)
 	must.Succeed(p.t, os.WriteFile(filepath.Join(p.root, "key.txt"), []byte(key.String()+"\n"), 0o600),
 		os.WriteFile(filepath.Join(p.root, "recipients.txt"), []byte(key.Recipient().String()+"\n"), 0o600))
 	p.env = harness.StoreVariables(endpoint)

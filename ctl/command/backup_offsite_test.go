@@ -22,7 +22,7 @@ func TestBackupCommandLinesWithABucket(t *testing.T) {
 	root, store := t.TempDir(), offsitetest.New(t)
 	server := httptest.NewServer(store)
 	defer server.Close()
-	key, other := must.Value(age.GenerateX25519Identity())(t), must.Value(age.GenerateX25519Identity())(t)
+	key, other := must.Value(age.GenerateHybridIdentity())(t), must.Value(age.GenerateHybridIdentity())(t)
 	must.Succeed(t, os.CopyFS(filepath.Join(root, "dir"), os.DirFS("../backup/archive/testdata/v1")))
 	for name, text := range map[string]string{"public": key.Recipient().String(), "secret": key.String(), "other": other.String()} {
 		must.Succeed(t, os.WriteFile(filepath.Join(root, name), []byte(text), 0o600))

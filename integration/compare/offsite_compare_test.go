@@ -58,7 +58,7 @@ func timeTransfer(t *testing.T, bytes int64, env []string, command ...string) st
 
 // TestOffsiteFigures measures a push to SeaweedFS on loopback and a pull, beside rclone with its default settings. Each tool gets a new store.
 func TestOffsiteFigures(t *testing.T) {
-	key, keyFile := must.Value(age.GenerateX25519Identity())(t), filepath.Join(t.TempDir(), "key.txt")
+	key, keyFile := must.Value(age.GenerateHybridIdentity())(t), filepath.Join(t.TempDir(), "key.txt")
 	must.Succeed(t, os.WriteFile(keyFile, []byte(key.String()), 0o600))
 	warren := cluster.Binary(t)
 	obscured := strings.TrimSpace(string(must.Value(exec.Command("rclone", "obscure", "password").Output())(t)))

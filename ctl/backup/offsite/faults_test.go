@@ -41,6 +41,14 @@ func neverAnswer(_ http.ResponseWriter, r *http.Request, _ http.Handler) {
 	<-r.Context().Done()
 }
 
+func refuseData(w http.ResponseWriter, r *http.Request, store http.Handler) {
+	if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/data/") {
+		offsitetest.Refuse(w, r, http.StatusInsufficientStorage, "XMinioStorageFull")
+	} else {
+		store.ServeHTTP(w, r)
+	}
+}
+
 // failing makes the requests numbered first to last meet a fault, and reports whether one has.
 func (s *site) failing(first, last int64, fault offsitetest.Fault) (reached func() bool) {
 	var requests atomic.Int64
@@ -73,6 +81,7 @@ func TestPushThatFailsAtAnyRequestLeavesWholeBackups(t *testing.T) {
 		"timeouts":                  {fault: neverAnswer, says: "does not answer in time"},
 		"lost answers":              {fault: loseAnswer, says: "cannot be reached"},
 		"a full bucket":             {fault: offsitetest.Refusing(http.MethodPut, http.StatusForbidden, "QuotaExceeded"), says: "the bucket is full"},
+		"room only for manifests":   {fault: refuseData, says: "the bucket is full"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, func(t *testing.T, s *site) {

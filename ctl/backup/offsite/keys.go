@@ -89,6 +89,7 @@ func parseRecipient(text string) (key age.Recipient, err error) {
 	case strings.HasPrefix(text, publicKeyStart+"pq1"):
 		key, err = age.ParseHybridRecipient(text)
 	case strings.HasPrefix(text, publicKeyStart):
+		//lint:ignore SA1019 The age-keygen of most distributions makes only these keys.
 		key, err = age.ParseX25519Recipient(text)
 	default:
 		return nil, errors.New("this is not a public key of age, which begins with age1; age-keygen makes one, and keys of SSH or PGP do not work")
@@ -97,6 +98,18 @@ func parseRecipient(text string) (key age.Recipient, err error) {
 		return nil, errors.New("this public key is mistyped or cut short, or needs a plugin of age; age-keygen -y prints a usable one")
 	}
 	return key, nil
+}
+
+// String lists the keys for a message. It shortens post-quantum keys, which have about 2,000 characters.
+func (r Recipients) String() string {
+	const longest = 64
+	shown := slices.Clone(r.names)
+	for i, name := range shown {
+		if len(name) > longest {
+			shown[i] = name[:longest] + "…"
+		}
+	}
+	return strings.Join(shown, ", ")
 }
 
 func (r Recipients) encrypts() bool { return len(r.names) > 0 }

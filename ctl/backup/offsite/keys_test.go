@@ -20,8 +20,13 @@ func keyFile(t *testing.T, text string) string {
 	return file
 }
 
+func classicKey(t *testing.T) *age.X25519Identity {
+	//lint:ignore SA1019 The age-keygen of most distributions makes only these keys.
+	return must.Value(age.GenerateX25519Identity())(t)
+}
+
 func TestKeyFilesAsPeopleSaveThem(t *testing.T) {
-	key := must.Value(age.GenerateX25519Identity())(t)
+	key := classicKey(t)
 	public := key.Recipient().String()
 	utf16 := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder()
 	for name, save := range map[string]func(key string) string{
@@ -48,7 +53,7 @@ func TestKeyFilesAsPeopleSaveThem(t *testing.T) {
 }
 
 func TestWrongKeysAreExplainedAndNotQuoted(t *testing.T) {
-	key := must.Value(age.GenerateX25519Identity())(t)
+	key := classicKey(t)
 	public, secret := key.Recipient().String(), key.String()
 	postQuantum := must.Value(age.GenerateHybridIdentity())(t).Recipient().String()
 	check := func(err error, says string) {
@@ -83,8 +88,15 @@ func TestWrongKeysAreExplainedAndNotQuoted(t *testing.T) {
 	}
 }
 
+func TestMessagesShortenAPostQuantumKey(t *testing.T) {
+	key := must.Value(age.GenerateHybridIdentity())(t).Recipient().String()
+	if text := must.Value(ReadRecipients(key))(t).String(); len(text) > 100 || !strings.HasPrefix(text, key[:40]) {
+		t.Errorf("the key is shown as %s", text)
+	}
+}
+
 func TestObjectSizeIsThatOfTheEncryptedFile(t *testing.T) {
-	classic := func() string { return must.Value(age.GenerateX25519Identity())(t).Recipient().String() }
+	classic := func() string { return classicKey(t).Recipient().String() }
 	for _, keys := range [][]string{{classic(), classic()}, {must.Value(age.GenerateHybridIdentity())(t).Recipient().String()}} {
 		r := must.Value(ReadRecipients(keys...))(t)
 		for _, size := range []int64{0, 1, ageChunkBytes, ageChunkBytes + 1, 2 * ageChunkBytes} {

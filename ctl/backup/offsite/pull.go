@@ -158,7 +158,7 @@ func (in *Inventory) Manifest(ctx context.Context, id string, identities Identit
 func (in *Inventory) needsIdentity(id, cause string) error {
 	to := ""
 	if list := in.Lists[id]; list != nil {
-		to = " to " + strings.Join(list.Recipients, ", ")
+		to = " to " + list.recipients.String()
 	}
 	return fmt.Errorf("backup %s in %s is encrypted%s, and %s; %w", id, in.bucket, to, cause, ErrIdentity)
 }

@@ -9,7 +9,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -114,7 +113,7 @@ func (p *pushJob) checkPrefix() error {
 		case slices.Equal(list.recipients.names, p.Recipients.names):
 		case list.recipients.encrypts():
 			return fmt.Errorf("the backups in %s are encrypted to %s, and backups share files; give exactly these keys to --encrypt-to, or %w",
-				p.bucket, strings.Join(list.Recipients, ", "), ErrPrefix)
+				p.bucket, list.recipients, ErrPrefix)
 		default:
 			return fmt.Errorf("the backups in %s are not encrypted, and backups share files; to encrypt, %w", p.bucket, ErrPrefix)
 		}

@@ -16,8 +16,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"filippo.io/age"
-
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/offsite/offsitetest"
 	"warren/dataplane/mirror/snapshot"
@@ -74,7 +72,7 @@ func (s *site) newStore() {
 }
 
 func (s *site) newKey() {
-	key := must.Value(age.GenerateX25519Identity())(s.t)
+	key := classicKey(s.t)
 	s.recipients, s.identities = must.Value(ReadRecipients(key.Recipient().String()))(s.t), Identities{key}
 }
 

@@ -45,7 +45,7 @@ func TestBackupOfChosenVirtualHosts(t *testing.T) {
 	}
 }
 
-// A restore gives guest no right that the backup denies it, and names a user that it brings back from deletion.
+// A restore gives guest no right that the backup denies it, and brings a deleted user back only on request.
 func TestRestoreOfRights(t *testing.T) {
 	t.Parallel()
 	p, old, fresh := readBackupPage(t), cluster.Start(t, 1), cluster.Start(t, 1)
@@ -62,7 +62,11 @@ func TestRestoreOfRights(t *testing.T) {
 	}
 
 	old.Ctl(1, "delete_user", "leaver")
-	p.says(p.shell(old, restore, 0), "deleted since the backup", "leaver")
+	p.says(p.shell(old, restore, 0), `leaves out the user "leaver"`)
+	if listed := old.Ctl(1, "list_users"); strings.Contains(listed, "leaver") {
+		t.Errorf("the deleted user is back:\n%s", listed)
+	}
+	p.says(p.shell(old, restore+" --restore-rights", 0), "deleted since the backup", "leaver")
 }
 
 // A worker declares its deleted queue again, but not the queue's bindings.

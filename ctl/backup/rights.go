@@ -36,7 +36,7 @@ func (s *objectSet) leaveOutRemovedRights(ctx context.Context, present []catalog
 	var removed []catalog.Object
 	s.wanted, removed = catalog.WithoutRemovedRights(s.wanted, present, atDeletion)
 	for _, o := range removed {
-		s.tellOperator("left out, because this cluster has removed that since the backup: %s", catalog.Describe(o))
+		s.tellOperator("the restore leaves out the %s, which this cluster has removed since the backup", catalog.Describe(o))
 	}
 	if len(removed) > 0 {
 		s.note("users and rights that were removed since the backup are left out (%d); add_user and set_permissions give access again, "+

@@ -245,8 +245,8 @@ func TestRestoreLeavesRemovedRightsOut(t *testing.T) {
 			return slices.Sorted(slices.Values(all))
 		}
 		r, said := b.foretold(backup.RestoreOptions{})
-		says(t, said, `since the backup: user "left"`)
-		says(t, said, `since the backup: permissions of user "demoted" in vhost "v"`)
+		says(t, said, `leaves out the user "left"`)
+		says(t, said, `leaves out the permissions of user "demoted" in vhost "v"`)
 		says(t, r.Notes, "--restore-rights")
 		if got := access(); len(r.Losses) > 0 || !slices.Equal(got, []string{"app", "app in v", "demoted", "guest", "guest in /"}) {
 			t.Errorf("the restore reports %q, and the cluster has %q", r.Losses, got)

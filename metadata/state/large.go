@@ -156,6 +156,7 @@ func (s *State) Clone() *State {
 	c := *s
 	tableUnshare(&c.nodes)
 	largeUnshare(&c.vhosts)
+	largeUnshare(&c.ruleCaches)
 	largeUnshare(&c.users)
 	largeUnshare(&c.permissions)
 	largeUnshare(&c.exchanges)

@@ -70,7 +70,8 @@ func BeginPreparation(cmd Command, s *State) *Preparation {
 
 // gatherVhost returns a Preparation without a command that has the policies of a virtual host and, if asked, its queues and exchanges.
 func (s *State) gatherVhost(v *Vhost, withObjects bool) *Preparation {
-	p := &Preparation{vhost: v, byType: s.hasQueueTypes(), cache: s.compiledRules}
+	p := &Preparation{vhost: v, byType: s.hasQueueTypes()}
+	p.cache, _ = largeGet(&s.ruleCaches, v.Name)
 	p.policies, p.operators = tableUnder(&s.policies, key(v.Name)), tableUnder(&s.operatorPolicies, key(v.Name))
 	if withObjects {
 		p.queues, p.exchanges = s.VhostQueues(v.Name), s.Exchanges(v.Name)
@@ -200,11 +201,11 @@ type rules struct {
 
 // matcher compiles the preparation's policies and operator policies.
 func (p *Preparation) matcher() (rules, error) {
-	user, err := p.cache.compile(policyList{p.vhost.Name, false}, p.policies, p.byType)
+	user, err := compile(&p.cache.user, p.policies, p.byType)
 	if err != nil {
 		return rules{}, err
 	}
-	operator, err := p.cache.compile(policyList{p.vhost.Name, true}, p.operators, p.byType)
+	operator, err := compile(&p.cache.operator, p.operators, p.byType)
 	return rules{user, operator}, err
 }
 

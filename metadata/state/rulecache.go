@@ -1,27 +1,28 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"sync"
+	"sync/atomic"
 
 	"warren/metadata/policy"
 )
 
-// ruleCache keeps the compiled policies of each virtual host, so that a declaration compiles nothing, and a change of one policy compiles
-// one pattern. An entry is used only for the very records from which it was made, so a State shares its cache with its clones, and no
-// command has to invalidate an entry. A ruleCache is safe for concurrent use.
+// ruleCache keeps the compiled policies of a virtual host, so that a declaration compiles nothing, and a change of one policy compiles one
+// pattern. A compiledList is used only for the very records from which it was made, so a State shares its caches with its clones, and no
+// command has to invalidate one. A ruleCache is safe for concurrent use.
 type ruleCache struct {
-	entries sync.Map // policyList → *compiledList
+	user, operator atomic.Pointer[compiledList]
 }
 
-// policyList identifies the policies, or the operator policies, of a virtual host.
-type policyList struct {
-	vhost    string
-	operator bool
+// storeNewVhost stores a virtual host that the state does not have yet.
+func (s *State) storeNewVhost(v *Vhost) {
+	largePut(&s.vhosts, v.Name, v)
+	largePut(&s.ruleCaches, v.Name, &ruleCache{})
 }
 
-// compiledList is the result of compiling a policyList. Immutable.
+// compiledList is the result of compiling the policies, or the operator policies, of a virtual host. Immutable.
 type compiledList struct {
 	policies []*Policy
 	byType   bool
@@ -31,15 +32,12 @@ type compiledList struct {
 
 // compile returns the rules of some policies for each kind of object, in the order of their priority. With byType, a policy is left out for
 // a kind of object that does not support one of its keys.
-func (c *ruleCache) compile(list policyList, policies []*Policy, byType bool) (map[policy.ApplyTo][]policy.Rule, error) {
+func compile(cache *atomic.Pointer[compiledList], policies []*Policy, byType bool) (map[policy.ApplyTo][]policy.Rule, error) {
 	if len(policies) == 0 {
-		c.entries.Delete(list)
+		cache.Store(nil)
 		return nil, nil
 	}
-	last := &compiledList{}
-	if entry, found := c.entries.Load(list); found {
-		last = entry.(*compiledList)
-	}
+	last := cmp.Or(cache.Load(), &compiledList{})
 	if last.byType == byType && slices.Equal(last.policies, policies) {
 		return last.rules, nil
 	}
@@ -59,7 +57,7 @@ func (c *ruleCache) compile(list policyList, policies []*Policy, byType bool) (m
 	for _, ofKind := range now.rules {
 		policy.Sort(ofKind)
 	}
-	c.entries.Store(list, now)
+	cache.Store(now)
 	return now.rules, nil
 }
 
@@ -69,10 +67,4 @@ func (l *compiledList) matcher(pattern string) (*policy.Matcher, error) {
 		return known, nil
 	}
 	return policy.StoredMatcher(pattern)
-}
-
-// forget frees the entries of a virtual host that is deleted.
-func (c *ruleCache) forget(vhost string) {
-	c.entries.Delete(policyList{vhost, false})
-	c.entries.Delete(policyList{vhost, true})
 }

@@ -120,7 +120,7 @@ func (snap *snapshot) state() *State {
 		tablePut(&s.nodes, n.Name, n)
 	}
 	for _, v := range snap.Vhosts {
-		largePut(&s.vhosts, v.Name, v)
+		s.storeNewVhost(v)
 	}
 	for _, u := range snap.Users {
 		largePut(&s.users, u.Name, u)

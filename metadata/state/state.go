@@ -49,16 +49,14 @@ type State struct {
 
 	sessionQueues int // see IsSessionQueue
 
-	compiledRules *ruleCache // shared with clones
+	ruleCaches largeTable[string, *ruleCache] // vhost
 
 	changes            []Change       // what the command in progress has changed; Apply returns it
 	changeIndexByQueue map[uint64]int // queue ID → its position in changes; never iterated
 }
 
 // New is the empty state, before the first command.
-func New() *State {
-	return &State{replicas: map[string]int{}, masters: map[string]int{}, compiledRules: &ruleCache{}}
-}
+func New() *State { return &State{replicas: map[string]int{}, masters: map[string]int{}} }
 
 // putQueue stores a new record of a queue, and reports the change. now must be complete, and must not be written to afterwards.
 func (s *State) putQueue(now *Queue) {

@@ -31,7 +31,7 @@ func (s *State) initCluster(index uint64, c *InitCluster) Result {
 
 // createVhost adds a virtual host with its predeclared exchanges.
 func (s *State) createVhost(index uint64, name string) {
-	largePut(&s.vhosts, name, &Vhost{Name: name, PolicyVersion: index, ObjectVersion: index})
+	s.storeNewVhost(&Vhost{Name: name, PolicyVersion: index, ObjectVersion: index})
 	s.changes = append(s.changes, Change{Kind: VhostCreated, Vhost: name})
 	for _, x := range []struct{ name, kind string }{{"", "direct"}, {"amq.direct", "direct"}, {"amq.fanout", "fanout"},
 		{"amq.headers", "headers"}, {"amq.match", "headers"}, {"amq.topic", "topic"}} {
@@ -94,7 +94,7 @@ func (s *State) deleteVhost(index uint64, c *DeleteVhost) Result {
 	}
 	s.forgetVhost(c.Name)
 	largeDel(&s.vhosts, c.Name)
-	s.compiledRules.forget(c.Name)
+	largeDel(&s.ruleCaches, c.Name)
 	s.changes = append(s.changes, Change{Kind: VhostDeleted, Vhost: c.Name, Tombstone: tombstone})
 	return Result{}
 }

@@ -188,7 +188,7 @@ func (s *State) undeleteVhost(index uint64, c *UndeleteVhost) Result {
 func (s *State) restoreDefinitions(index uint64, d *VhostDefinitions) {
 	v := *d.Vhost
 	v.PolicyVersion, v.ObjectVersion = index, index
-	largePut(&s.vhosts, v.Name, &v)
+	s.storeNewVhost(&v)
 	for _, p := range d.Policies {
 		tablePut(&s.policies, key(p.Vhost, p.Name), p)
 	}

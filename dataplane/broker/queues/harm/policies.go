@@ -115,15 +115,17 @@ func SkipWarnings(p *state.Policy, queues []*state.Queue, orNone bool) (sentence
 		return !p.ApplyTo.Covers(t.PolicyKind())
 	})
 	useless := orNone && !slices.ContainsFunc(types, func(t state.QueueType) bool { return SkipReason(p, t) == "" })
+	types = slices.DeleteFunc(types, func(t state.QueueType) bool { return SkipReason(p, t) == "" })
+	hasSkippedType := func(q *state.Queue) bool { return slices.Contains(types, q.DeclaredType()) }
+	if !useless && !slices.ContainsFunc(queues, hasSkippedType) { // the usual case, which needs no compiled pattern
+		return nil
+	}
 	matcher, err := policy.NewMatcher(p.Pattern)
 	if err != nil {
 		return nil // a policy with an invalid pattern is refused elsewhere
 	}
 	for _, t := range types {
 		reason := SkipReason(p, t)
-		if reason == "" {
-			continue
-		}
 		var names []string
 		for _, q := range queues {
 			if q.DeclaredType() == t && !state.IsHoldingQueue(q.Name) {

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"warren/ctl/monitor/redact"
 	"warren/dataplane/base/files/vfs"
 )
 
@@ -59,7 +60,7 @@ func (d *Dir) Path() string { return d.path }
 // Open opens a directory for reading, which may be read-only. It locks out Prune until Close.
 func Open(path string) (*Dir, error) {
 	if IsURL(path) {
-		return nil, fmt.Errorf("%q %w", path, ErrURL)
+		return nil, fmt.Errorf("%q %w", redact.URI(path), ErrURL)
 	}
 	d := newDirAt(path)
 	if err := d.checkFormat(); err != nil {
@@ -81,7 +82,7 @@ func Open(path string) (*Dir, error) {
 // OpenForWriting opens a directory for one writer. With create it makes the directory if that is missing or empty.
 func OpenForWriting(path string, create bool) (_ *Dir, err error) {
 	if IsURL(path) {
-		return nil, fmt.Errorf("%q %w", path, ErrURL)
+		return nil, fmt.Errorf("%q %w", redact.URI(path), ErrURL)
 	}
 	d := newDirAt(path)
 	if create {

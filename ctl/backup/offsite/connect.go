@@ -18,6 +18,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
+	"warren/ctl/monitor/redact"
 	"warren/dataplane/base/files/textfile"
 )
 
@@ -83,7 +84,8 @@ func parseURL(address string) (name, prefix string, _ error) {
 	case strings.ContainsAny(name, "@:") && ok:
 		return "", "", errors.New("a bucket's URL has no keys, host or port; set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL")
 	case !ok:
-		return "", "", fmt.Errorf("%q is not of the form s3://BUCKET/PREFIX; AWS_ENDPOINT_URL names a store other than Amazon's", address)
+		return "", "", fmt.Errorf("%q is not of the form s3://BUCKET/PREFIX; AWS_ENDPOINT_URL names a store other than Amazon's",
+			redact.URI(address))
 	}
 	if err := s3utils.CheckValidBucketName(name); err != nil {
 		return "", "", fmt.Errorf("%q is not the name of a bucket: %w", name, err)

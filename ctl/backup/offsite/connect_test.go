@@ -5,8 +5,10 @@ import (
 	"io"
 	"log"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
+	"warren/ctl/backup/archive"
 	"warren/ctl/backup/offsite/offsitetest"
 	"warren/metadata/base/must"
 )
@@ -35,6 +37,19 @@ func TestOpenChecksTheURLAndTheEnvironment(t *testing.T) {
 	}
 	_, err := Open(prefixURL, Settings{Getenv: environment(), UseRole: true})
 	requireError(t, err, "--use-role does not go with")
+}
+
+func TestRefusedURLIsShownWithoutItsKeys(t *testing.T) {
+	for _, address := range []string{"https://id:se/cret@store.test/bucket", "s3://id:se/cret@bucket/w", "S3://id:se/cret@bucket/w"} {
+		_, asBucket := Open(address, Settings{Getenv: environment()})
+		_, toRead := archive.Open(address)
+		_, toWrite := archive.OpenForWriting(address, true)
+		for _, err := range []error{asBucket, toRead, toWrite} {
+			if err == nil || strings.Contains(err.Error(), "cret") {
+				t.Errorf("%s is refused with: %v", address, err)
+			}
+		}
+	}
 }
 
 func TestStoreWithAnAuthorityOfItsOwn(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -37,7 +38,7 @@ type Recipients struct {
 func ReadRecipients(sources ...string) (Recipients, error) {
 	var names []string
 	add := func(key string) error {
-		if strings.HasPrefix(strings.ToUpper(key), secretKeyStart) {
+		if hasSecretKey(key) {
 			return errors.New("this is a secret key, which should not be on this host; give the public key, which age-keygen -y prints")
 		}
 		key = strings.TrimPrefix(key, "Public key: ") // as age-keygen prints it
@@ -59,11 +60,18 @@ func ReadRecipients(sources ...string) (Recipients, error) {
 	return newRecipients(names)
 }
 
-// isKey reports whether an argument is a key, and not the name of a file.
+// isKey reports whether an argument is a key, and not the name of a file. So is the pasted text of a file with a secret key, which the
+// error for a missing file would otherwise show.
 func isKey(argument string) bool {
 	_, err := os.Stat(argument)
-	return err != nil && !strings.ContainsAny(argument, "./") && (strings.HasPrefix(argument, publicKeyStart) || strings.HasPrefix(argument, secretKeyStart))
+	isPublicKey := strings.HasPrefix(argument, publicKeyStart) && !strings.ContainsAny(argument, "./")
+	return err != nil && (isPublicKey || hasSecretKey(argument))
 }
+
+// secretKey finds the start of a secret key, also of a post-quantum one. A file's name such as age-secret-key-1.txt does not match.
+var secretKey = regexp.MustCompile(`(?i)` + secretKeyStart + `(PQ-)?1[a-z\d]{16}`)
+
+func hasSecretKey(text string) bool { return secretKey.MatchString(text) }
 
 func newRecipients(names []string) (r Recipients, _ error) {
 	r.names = slices.Compact(slices.Sorted(slices.Values(names)))

@@ -56,6 +56,7 @@ func TestWrongKeysAreExplainedAndNotQuoted(t *testing.T) {
 	key := classicKey(t)
 	public, secret := key.Recipient().String(), key.String()
 	postQuantum := must.Value(age.GenerateHybridIdentity())(t).Recipient().String()
+	pasted := "# created: 2027-01-10T09:00:00Z\n# public key: " + public + "\n" + secret // "$(cat key.txt)" in the place of the file's name
 	check := func(err error, says string) {
 		t.Helper()
 		requireError(t, err, says)
@@ -66,6 +67,7 @@ func TestWrongKeysAreExplainedAndNotQuoted(t *testing.T) {
 	for source, says := range map[string]string{
 		keyFile(t, "# public key: "+public+"\n"+secret): "line 2: this is a secret key",
 		secret:                                 "this is a secret key",
+		pasted:                                 "this is a secret key",
 		keyFile(t, "# nothing\n"):              "has no key",
 		keyFile(t, public[:40]):                "mistyped or cut short",
 		keyFile(t, "ssh-ed25519 AAAA me"):      "keys of SSH or PGP do not work",
@@ -73,6 +75,8 @@ func TestWrongKeysAreExplainedAndNotQuoted(t *testing.T) {
 		keyFile(t, public+"\n"+postQuantum):    "do not go together",
 		keyFile(t, strings.Repeat("#", 2<<20)): "too large",
 		"age1-keys.txt":                        "no such file",
+		"age-secret-key-1.txt":                 "no such file",
+		must.Value(age.GenerateHybridIdentity())(t).String(): "this is a secret key",
 	} {
 		_, err := ReadRecipients(source)
 		check(err, says)
@@ -82,6 +86,7 @@ func TestWrongKeysAreExplainedAndNotQuoted(t *testing.T) {
 		keyFile(t, secret[:60]):               "not a whole secret key",
 		keyFile(t, "age-encryption.org/v1\n"): "itself encrypted",
 		secret:                                "other users can see a command line",
+		pasted:                                "other users can see a command line",
 	} {
 		_, err := ReadIdentities(file)
 		check(err, says)

@@ -17,9 +17,10 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"warren/ctl/backup/archive"
+	"warren/metadata/base/retry"
 )
 
-// This file has the four requests that the package makes: put, get, list and delete.
+// This file has the requests that the package makes: put, get, list, delete, and the question for the region.
 
 // sumHeader holds the SHA-256 sum of an object's bytes.
 const sumHeader = "X-Amz-Meta-Sha256"
@@ -114,6 +115,18 @@ func (d *download) Read(b []byte) (int, error) {
 		return n, errBrokenOff
 	}
 	return n, err
+}
+
+// findRegion asks the store for the bucket's region, unless AWS_REGION names it. The library would ask by itself before the first request,
+// but would not repeat the question after a failure.
+func (b *Bucket) findRegion(ctx context.Context) error {
+	pause := retry.Backoff{First: minio.DefaultRetryUnit, Max: minio.DefaultRetryCap}
+	for attempt := 1; ; attempt++ {
+		_, err := b.client.GetBucketLocation(ctx, b.name)
+		if err == nil || attempt == attempts || !mayPass(err) || !pause.Wait(ctx) {
+			return b.failure("list", "", err)
+		}
+	}
 }
 
 // list adds the sizes of the objects in a folder, such as "data/", to sizes.

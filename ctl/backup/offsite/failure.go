@@ -27,6 +27,19 @@ func (e *StoreError) Unwrap() error { return e.Err }
 
 func statusOf(err error) int { return minio.ToErrorResponse(err).StatusCode }
 
+// mayPass reports whether a failed request may succeed if it is repeated.
+func mayPass(err error) bool {
+	if status := statusOf(err); status != 0 {
+		return isFailing(status)
+	}
+	return !errors.As(err, new(*tls.CertificateVerificationError)) && !errors.Is(err, http.ErrSchemeMismatch)
+}
+
+// isFailing reports whether an HTTP status means that the store is failing or overloaded.
+func isFailing(status int) bool {
+	return status >= http.StatusInternalServerError || status == http.StatusTooManyRequests
+}
+
 // failure wraps the error of a request, if there is one, in a *StoreError.
 func (b *Bucket) failure(verb, object string, err error) error {
 	if err == nil {
@@ -55,7 +68,7 @@ func (b *Bucket) explainAnswer(verb string, answer minio.ErrorResponse) string {
 	case "NoSuchBucket":
 		return fmt.Sprintf("the store has no bucket %q; create it, or check its name and AWS_ENDPOINT_URL", b.name)
 	case "AuthorizationHeaderMalformed", "InvalidRegion", "PermanentRedirect", "IllegalLocationConstraintException":
-		return "the bucket is in another region; correct AWS_REGION, or unset it"
+		return "the bucket is in another region; set or correct AWS_REGION"
 	case "InvalidObjectState":
 		return "the object is in an archive's storage class; have the store restore it first"
 	case "BadDigest":
@@ -66,7 +79,7 @@ func (b *Bucket) explainAnswer(verb string, answer minio.ErrorResponse) string {
 		return "the bucket is full; give it more room, because a push deletes pruned backups only after it has uploaded the newer ones"
 	case answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusUnauthorized:
 		return fmt.Sprintf("access is denied; check the credentials, and that they may %s objects in the bucket %q", verb, b.name)
-	case answer.StatusCode >= http.StatusInternalServerError || answer.StatusCode == http.StatusTooManyRequests:
+	case isFailing(answer.StatusCode):
 		return "the store is failing or overloaded; run the command again later"
 	}
 	return "the store refuses the request; check that AWS_ENDPOINT_URL names a store that speaks S3"

@@ -139,13 +139,10 @@ func TestPushThatFailsAtAnyRequestLeavesWholeBackups(t *testing.T) {
 func TestPushOutlastsOneFailureAtAnyRequest(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		s.newKey()
-		s.settings.Getenv = environment("AWS_REGION", "here") // the library asks for the region only once
-		settings := s.settings.Getenv
 		id, _ := s.backUp()
 		for _, fault := range []offsitetest.Fault{loseAnswer, neverAnswer, offsitetest.Refusing("", http.StatusServiceUnavailable, "SlowDown")} {
 			for at, more := int64(1), true; more; at++ {
 				s.newStore()
-				s.settings.Getenv = settings
 				reached := s.failing(at, at, fault)
 				s.push()
 				more = reached()

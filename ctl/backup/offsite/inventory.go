@@ -65,6 +65,9 @@ type Inventory struct {
 
 // Inventory lists the prefix, and reads all file lists.
 func (b *Bucket) Inventory(ctx context.Context) (*Inventory, error) {
+	if err := b.findRegion(ctx); err != nil {
+		return nil, err
+	}
 	in := &Inventory{bucket: b, sizes: map[string]int64{}, Lists: map[string]*FileList{}, damagedLists: map[string]error{}}
 	for _, folder := range []string{"backups/", "data/"} { // in this order, so that a backup which arrives meanwhile lacks no file
 		if err := b.list(ctx, folder, in.sizes); err != nil {

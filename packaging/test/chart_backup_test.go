@@ -41,14 +41,14 @@ func backupJob(t *testing.T, settings string) (commands [][]string) {
 	return commands
 }
 
-// The containers run here one after the other, as in a pod, with a script in the place of warren.
+// The containers run here one after the other, as in a pod, with a script in the place of warren. The cases are nights on one volume.
 func TestChartPrunesAfterAFailedBackupUnlessThatIsUnproven(t *testing.T) {
 	commands := backupJob(t, "backup.rehearse=true,backup.keepFor=30d,backup.push.url=s3://b/my w,backup.push.useRole=true,backup.push.encryptTo={age1a}")
+	dir := t.TempDir()
 	for _, c := range []struct {
 		create, rehearse, job int
 		prunes                bool
-	}{{0, 0, 0, true}, {69, 65, 69, true}, {74, 0, 74, true}, {0, 65, 1, false}, {74, 65, 1, false}} {
-		dir := t.TempDir()
+	}{{0, 0, 0, true}, {69, 65, 69, true}, {74, 0, 74, true}, {0, 65, 1, false}, {69, 65, 1, false}, {74, 65, 1, false}, {0, 0, 0, true}} {
 		script := "#!/bin/sh\nprintf '[%s]' \"$@\"\ncase $2 in create) exit " + strconv.Itoa(c.create) + ";; rehearse) exit " + strconv.Itoa(c.rehearse) + ";; esac\n"
 		if err := os.WriteFile(filepath.Join(dir, "warren"), []byte(script), 0o700); err != nil {
 			t.Fatal(err)
@@ -56,8 +56,8 @@ func TestChartPrunesAfterAFailedBackupUnlessThatIsUnproven(t *testing.T) {
 		calls, status := "", 0
 		for i := 0; i < len(commands) && status == 0; i++ {
 			cmd := exec.Command(commands[i][0], commands[i][1:]...)
-			cmd.Args[2] = strings.ReplaceAll(cmd.Args[2], "/status/", dir+"/")
-			cmd.Env = []string{"PATH=" + dir}
+			cmd.Args[2] = strings.NewReplacer("/status/", dir+"/", "/backup/", dir+"/").Replace(cmd.Args[2])
+			cmd.Env = []string{"PATH=" + dir + ":/usr/bin:/bin"}
 			out, _ := cmd.CombinedOutput()
 			calls, status = calls+string(out), cmd.ProcessState.ExitCode()
 		}

@@ -127,12 +127,17 @@ spec:
                 {{- end }}
               {{- include "warren.backupContainer" . | nindent 14 }}
             {{- if .Values.backup.rehearse }}
-            # A failed rehearsal prevents pruning, unless "create" has ended with 69, and so has made no complete backup that displaces another.
+            # A failed rehearsal prevents pruning, so that unproven backups displace no proven one. If "create" has ended with 69, it has
+            # made no complete backup, and the rehearsal of the last complete one decides. The file "proven" says that it has succeeded.
             - name: rehearse
               command:
                 - sh
                 - -c
-                - warren backup rehearse "$@" || { read -r status < /status/create && [ "$status" = 69 ]; }
+                - |
+                  read -r status < /status/create
+                  [ "$status" = 69 ] || rm -f /backup/proven
+                  if warren backup rehearse "$@"; then touch /backup/proven; exit 0; fi
+                  [ "$status" = 69 ] && [ -e /backup/proven ]
                 - rehearse
                 - --work-dir=/rehearsal
                 - /backup/warren

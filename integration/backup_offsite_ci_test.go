@@ -48,6 +48,13 @@ func uploadedBytes(t *testing.T, out string) float64 {
 	return must.Value(strconv.ParseFloat(m[1], 64))(t) * map[string]float64{"k": 1e3, "M": 1e6}[m[2]]
 }
 
+func bytesIn(t *testing.T, dir string) (sum float64) {
+	for _, file := range must.Value(os.ReadDir(dir))(t) {
+		sum += float64(must.Value(file.Info())(t).Size())
+	}
+	return sum
+}
+
 // The store is SeaweedFS, which checks signatures and sums.
 func TestBackupsOutlastTheirHost(t *testing.T) {
 	t.Parallel()
@@ -91,8 +98,12 @@ func TestBackupsOutlastTheirHost(t *testing.T) {
 		t.Error("an uploaded backup does not count as a success")
 	}
 	confirmed := confirmedSoFar(100)
-	if second := uploadedBytes(t, p.shell(old, nightly, 0)); first < backlogBytes || second > backlogBytes/2 {
-		t.Errorf("the first push has uploaded %.0f bytes, and the second %.0f", first, second)
+	data := filepath.Join(p.root, "warren", "data")
+	before := bytesIn(t, data)
+	second := uploadedBytes(t, p.shell(old, nightly, 0))
+	added := bytesIn(t, data) - before // grows with the time between the backups, because the publisher goes on
+	if first < backlogBytes || second > added+backlogBytes/2 {
+		t.Errorf("the first push has uploaded %.0f bytes, and the second %.0f for %.0f new ones", first, second, added)
 	}
 
 	harness.DeclareQueue(t, old, 3, "unmirrored")

@@ -245,6 +245,9 @@ func (c *backupCall) listBucket(ctx context.Context) error {
 
 // listInventory is listBackups for a bucket.
 func (c *backupCall) listInventory(in *offsite.Inventory) error {
+	if err := in.RequireBackups(); err != nil {
+		return err
+	}
 	rows := c.rows(backupColumns(), true)
 	var unreadable error
 	var notes string

@@ -49,6 +49,8 @@ func TestBackupCommandLinesWithABucket(t *testing.T) {
 	run("create @dir --push=", exitUsage, "not of the form s3://BUCKET/PREFIX")
 	run("verify @dir --use-role", exitUsage, "is for a bucket")
 	run("verify s3://backups/w", exitDataErr, "has no backup; check the prefix")
+	run("list s3://backups/w", exitDataErr, "has no backup; check the prefix")
+	run("list s3:/backups/w", exitUsage, "not of the form s3://BUCKET/PREFIX")
 
 	run("push @dir s3://backups/w --encrypt-to @public", exitOK, "s3://backups/w has 2 backups of this directory")
 	run("push @dir s3://backups/w", exitDataErr, "give exactly these keys to --encrypt-to")

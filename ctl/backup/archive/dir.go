@@ -38,8 +38,12 @@ var ErrNoBackups = errors.New("not a directory of backups")
 var ErrURL = errors.New("is a URL, but this command needs a local directory; " +
 	"warren backup push copies a directory's backups to a bucket, and warren backup pull brings them back")
 
-// IsURL reports whether an argument names a remote place, such as s3://bucket/prefix, and not a directory.
-func IsURL(path string) bool { return strings.Contains(path, "://") }
+// IsURL reports whether an argument names a remote place, such as s3://bucket/prefix, and not a directory. That includes
+// s3:/bucket, which is what a tool that cleans paths makes of a URL, and s3:bucket. A directory with such a name is written ./s3:/bucket.
+func IsURL(path string) bool {
+	first, _, hasSlash := strings.Cut(path, "/")
+	return strings.Contains(path, "://") || strings.HasPrefix(path, "s3:") || (hasSlash && strings.HasSuffix(first, ":"))
+}
 
 // Dir is an open directory of backups. Its methods may be called from any goroutine.
 type Dir struct {

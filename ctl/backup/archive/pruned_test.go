@@ -74,3 +74,15 @@ func TestPruneMakesRoomAlthoughItCannotRecordThat(t *testing.T) {
 		t.Errorf("prune leaves %v of %v, with the error %v", left, ids, err)
 	}
 }
+
+func TestMisspeltURLDoesNotBecomeADirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, path := range []string{"s3://bucket/w", "s3:/bucket/w", "s3:bucket", "host:/backups"} {
+		if _, err := OpenForWriting(path, true); !errors.Is(err, ErrURL) {
+			t.Errorf("%s is opened with the error %v", path, err)
+		}
+	}
+	for _, path := range []string{"./s3:/bucket", "02:30/w", "s3"} {
+		must.Succeed(t, must.Value(OpenForWriting(path, true))(t).Close())
+	}
+}

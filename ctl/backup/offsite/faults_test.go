@@ -154,6 +154,16 @@ func TestPushOutlastsOneFailureAtAnyRequest(t *testing.T) {
 	})
 }
 
+func TestInterruptedFirstPushIsNotTakenForAWrongPrefix(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		id, _ := s.backUp()
+		s.store.SetFault(refuseData)
+		_, err := s.tryPush()
+		requireError(t, err, "the bucket is full")
+		requireError(t, s.inventory().RequireBackups(), "the upload of "+id+" is running or was interrupted")
+	})
+}
+
 func TestUploadsAreConditionalAndChecked(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		s.backUp()

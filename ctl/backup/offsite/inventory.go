@@ -195,8 +195,12 @@ func (in *Inventory) manifestObjects(id string) (objects []string) {
 
 // RequireBackups returns ErrNoBackup if the prefix has no finished backup.
 func (in *Inventory) RequireBackups() error {
-	if len(in.IDs) == 0 {
-		return fmt.Errorf("%s %w; check the prefix", in.bucket, ErrNoBackup)
+	switch {
+	case len(in.IDs) > 0:
+		return nil
+	case len(in.Unfinished) > 0:
+		return fmt.Errorf("%s %w, because the upload of %s is running or was interrupted; the next push goes on with it",
+			in.bucket, ErrNoBackup, slices.Max(in.Unfinished))
 	}
-	return nil
+	return fmt.Errorf("%s %w; check the prefix", in.bucket, ErrNoBackup)
 }

@@ -248,6 +248,7 @@ type QueueFate struct {
 	// Lost means that the queue is gone although nobody has deleted it, for instance because the cluster was started from older disks.
 	Lost bool `json:"lost,omitempty" msgpack:"lost,omitempty"`
 	// DeletedAt is set while the cluster keeps the deleted queue for an undeletion. The other fields describe the queue at that time.
+	// A queue that was purged, and then deleted without being kept, has only Empty and PurgedAt.
 	DeletedAt clock.Even `json:"deleted_at,omitempty" msgpack:"deleted_at,omitempty"`
 	Empty     bool       `json:"empty,omitempty" msgpack:"empty,omitempty"`
 	PurgedAt  clock.Even `json:"purged_at,omitempty" msgpack:"purged_at,omitempty"`

@@ -29,7 +29,8 @@ var ofOneCluster = strings.Fields(`
 	Parameter.Version Parameter.Runner Parameter.Term Parameter.PreviousRunnerMayRun Parameter.Crashes Parameter.OnTrial
 	Parameter.Sources Queue.Incomplete Parameter.Site Position.Source snapshot.Expired
 	Queue.Undeletions Queue.UndeletedEpoch snapshot.Destroyed snapshot.Tombstones
-	Queue.LossyPromotion Queue.PromotionUndo Queue.SparedUntil Queue.PurgedAt snapshot.Erasures snapshot.Finished`)
+	Queue.LossyPromotion Queue.PromotionUndo Queue.SparedUntil Queue.PurgedAt snapshot.Erasures snapshot.Finished
+	snapshot.FinalPurges`)
 
 // seldomSet are fields that are compared, but that random clusters do not set. Package catalog has a test of replays.
 var seldomSet = strings.Fields(`snapshot.Replays Exchange.OperatorPolicy Exchange.HasOperator Parameter.FormerBindings Parameter.Held`)

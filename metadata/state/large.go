@@ -177,7 +177,7 @@ func (s *State) Clone() *State {
 	largeUnshare(&c.tombstoneByQueue)
 	// These lists are only appended to, so the two states may share their entries, but not their spare capacity.
 	c.destroyed, c.erasures = slices.Clip(s.destroyed), slices.Clip(s.erasures)
-	c.expired, c.finished = slices.Clip(s.expired), slices.Clip(s.finished)
+	c.expired, c.finished, c.finalPurges = slices.Clip(s.expired), slices.Clip(s.finished), s.FinalPurges()
 	for i, se := range c.sessions.vals {
 		own := *se
 		own.Done = slices.Clone(se.Done)

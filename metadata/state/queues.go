@@ -209,6 +209,8 @@ func (s *State) deleteQueue(index uint64, c *DeleteQueue) Result {
 		s.noteDestroyed(q)
 	case s.mayKeep(q, c.Keep):
 		s.keepQueue(index, q, *c.Keep)
+	default:
+		s.noteFinalPurge(q)
 	}
 	s.dropQueue(q)
 	return Result{Queue: q.ID}

@@ -16,6 +16,8 @@ const (
 	numDatePurge     = 271
 	// MaxErasures is how many orders to forget the cluster remembers. Beyond it, the oldest order no longer reaches a node that is away.
 	MaxErasures = 100_000
+	// maxFinalPurges is how many FinalPurges the cluster remembers.
+	maxFinalPurges = 10_000
 )
 
 // MayKeepRemoved reports whether the queue is of a kind whose removed messages can be kept. The other kinds have nothing on disk, vanish
@@ -50,6 +52,24 @@ func (s *State) datePurge(c *DatePurge) Result {
 		s.putQueue(q)
 	}
 	return r
+}
+
+// FinalPurge is the last purge of a queue that was then deleted without a tombstone.
+type FinalPurge struct {
+	Queue uint64     `msgpack:"q"`
+	At    clock.Even `msgpack:"t"`
+}
+
+// FinalPurges returns the most recent of these purges. From them, a standby learns that the messages of a queue which was deleted empty had
+// been purged and not consumed. The caller must not change the result.
+func (s *State) FinalPurges() []FinalPurge { return slices.Clip(s.finalPurges) }
+
+// noteFinalPurge is called for a queue that is deleted without a tombstone. PurgedAt is 0 without FeatureRelease9, so nodes of earlier
+// releases have the same state. The list is only appended to, so an Image may share it.
+func (s *State) noteFinalPurge(q *Queue) {
+	if q.PurgedAt != 0 {
+		s.finalPurges = append(s.finalPurges[max(0, len(s.finalPurges)-maxFinalPurges+1):], FinalPurge{q.ID, q.PurgedAt})
+	}
 }
 
 // ErasureScope selects queues of a virtual host: the one with the ID Queue, and all that have had the Name. With neither, it selects all.

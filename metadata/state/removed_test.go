@@ -91,3 +91,22 @@ func TestTheTimeOfTheLastPurgeOnlyGrows(t *testing.T) {
 		t.Errorf("the command needs the flag %q", flag)
 	}
 }
+
+func TestFinalPurgesAreBoundedAndSurviveASnapshot(t *testing.T) {
+	s := New()
+	for id := range uint64(maxFinalPurges + 5) {
+		s.noteFinalPurge(&Queue{ID: id, PurgedAt: 100})
+	}
+	s.noteFinalPurge(&Queue{ID: 1}) // never purged
+	data, err := s.Image().Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	loaded, err := Load(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := loaded.FinalPurges(); len(got) != maxFinalPurges || got[0] != (FinalPurge{5, 100}) {
+		t.Errorf("%d purges are remembered, beginning with %v", len(got), got[:min(1, len(got))])
+	}
+}

@@ -45,6 +45,7 @@ type snapshot struct {
 	Destroyed   []uint64           `msgpack:"destroyed,omitempty"` // see DestroyedQueues
 	Erasures    []Erasure          `msgpack:"erasures,omitempty"`
 	Finished    []uint64           `msgpack:"finished,omitempty"` // see noteFinished
+	FinalPurges []FinalPurge       `msgpack:"final_purges,omitempty"`
 }
 
 // Image is the content of a state at one index. Taking it is cheap (the records are shared), and it may be encoded while
@@ -60,7 +61,7 @@ func (s *State) Image() *Image {
 		Globals: tableAll(&s.globals), Parameters: tableAll(&s.parameters), Features: s.Features(), LastQueue: s.lastQueue, Forgotten: s.forgotten}}
 	im.snap.Replays, im.snap.Expired, im.snap.Erasures = tableAll(&s.replays), s.ExpiredQueues(), s.Erasures(0)
 	im.snap.Calendar, im.snap.Tombstones, im.snap.Destroyed = s.calendar, s.Tombstones(), s.DestroyedQueues()
-	im.snap.Finished = slices.Clip(s.finished)
+	im.snap.Finished, im.snap.FinalPurges = slices.Clip(s.finished), s.FinalPurges()
 	for _, se := range s.sessions.vals {
 		c := *se
 		c.Done = append([]answer(nil), se.Done...)
@@ -161,7 +162,7 @@ func (s *State) loadOptionalParts(snap *snapshot) {
 	s.features, s.lastQueue, s.forgotten = snap.Features, snap.LastQueue, snap.Forgotten
 	s.expired, s.destroyed, s.calendar = slices.Clip(snap.Expired), slices.Clip(snap.Destroyed), snap.Calendar
 	s.erasures = slices.Clip(snap.Erasures)
-	s.finished = slices.Clip(snap.Finished)
+	s.finished, s.finalPurges = slices.Clip(snap.Finished), slices.Clip(snap.FinalPurges)
 	for _, t := range snap.Tombstones {
 		s.putTombstone(t)
 	}

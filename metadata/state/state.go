@@ -35,9 +35,10 @@ type State struct {
 	expired          []uint64                  // see ExpiredQueues
 	calendar         clock.Calendar
 	tombstones       table[uint64, *Tombstone]
-	destroyed        []uint64  // see DestroyedQueues
-	erasures         []Erasure // see Erasures
-	finished         []uint64  // see noteFinished
+	destroyed        []uint64     // see DestroyedQueues
+	erasures         []Erasure    // see Erasures
+	finished         []uint64     // see noteFinished
+	finalPurges      []FinalPurge // see FinalPurges
 
 	// The fields below are derived from those above, and are not in snapshots.
 	bindingsTo largeTable[string, *Binding] // vhost, kind, destination, source, routing key, arguments

@@ -6,7 +6,7 @@ import (
 )
 
 // Fates says what has become of the queues of earlier backups. It leaves out the queues about which the metadata have nothing to say, such
-// as a queue that an application has deleted while it was empty.
+// as a queue that an application has emptied by consuming, and has then deleted.
 func Fates(s *state.State, queues []admin.BackedUpQueue) (fates []admin.QueueFate) {
 	all := make([]admin.QueueFate, len(queues))
 	// selected has the indexes of the queues that each scope of an erasure selects. The cluster's lists can be long, so each is read once.
@@ -15,6 +15,11 @@ func Fates(s *state.State, queues []admin.BackedUpQueue) (fates []admin.QueueFat
 		all[i] = deletionOf(s, q.ID)
 		for _, scope := range []state.ErasureScope{{Queue: q.ID}, {Vhost: q.VHost, Name: q.Name}, {Vhost: q.VHost}} {
 			selected[scope] = append(selected[scope], i)
+		}
+	}
+	for _, p := range s.FinalPurges() {
+		for _, i := range selected[state.ErasureScope{Queue: p.Queue}] {
+			all[i].Empty, all[i].PurgedAt = true, p.At
 		}
 	}
 	for _, id := range s.DestroyedQueues() {

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -38,12 +39,16 @@ func (c *backupJob) noteFates(ctx context.Context, b *archive.Backup) error {
 
 // Fates says what has become of queues of earlier cuts.
 func (s *Site) Fates(ctx context.Context, queues []*archive.Queue) ([]admin.QueueFate, error) {
+	// A node may have been removed, together with its queues, since the round began.
+	if err := s.Refresh(ctx); err != nil {
+		return nil, err
+	}
 	return s.cluster.fates(ctx, queues)
 }
 
 // fates returns at most one fate for each of the queues.
-func (c *cluster) fates(ctx context.Context, queues []*archive.Queue) (fates []admin.QueueFate, _ error) {
-	answered := map[uint64]bool{}
+func (c *cluster) fates(ctx context.Context, queues []*archive.Queue) ([]admin.QueueFate, error) {
+	byID := archive.Fates{}
 	for batch := range slices.Chunk(archive.Identify(queues), fatesAtOnce) {
 		if c.info.KeepDeleted == nil { // some node may be of a release that does not know the request
 			break
@@ -57,17 +62,19 @@ func (c *cluster) fates(ctx context.Context, queues []*archive.Queue) (fates []a
 			return nil, err
 		}
 		for _, fate := range more {
-			answered[fate.ID] = true
+			byID[fate.ID] = fate
 		}
-		fates = append(fates, more...)
 	}
 	// The removal of a node from the cluster deletes the queues that only this node had, and leaves no record of them.
 	for _, q := range queues {
-		if !answered[q.ID] && c.hasRemovedMasterOf(q) {
-			answered[q.ID], fates = true, append(fates, admin.QueueFate{ID: q.ID, Lost: true})
+		fate := byID[q.ID]
+		wasDeleted := fate.DeletedAt != 0 || fate.Empty || fate.Destroyed
+		if !wasDeleted && c.hasRemovedMasterOf(q) {
+			fate.ID, fate.Lost = q.ID, true
+			byID[q.ID] = fate
 		}
 	}
-	return fates, nil
+	return slices.Collect(maps.Values(byID)), nil
 }
 
 // hasRemovedMasterOf reports whether the node that was a queue's master at the time of its backup is no longer part of the cluster.

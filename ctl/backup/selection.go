@@ -83,6 +83,7 @@ func (s *Selection) findCandidates(dir *archive.Dir) (*candidates, error) {
 		ids = []string{s.ID}
 	}
 	var lacks error // why the newest backup does not match
+	keptPart := ""  // the ID of the newest kept part that would match
 	clusters := map[string]bool{}
 	for _, id := range slices.Backward(ids) {
 		b, damaged, err := dir.Load(id)
@@ -99,6 +100,10 @@ func (s *Selection) findCandidates(dir *archive.Dir) (*candidates, error) {
 		clusters[b.Cluster] = true
 		why := s.missingFrom(b)
 		switch {
+		case b.IsKeptPart() && s.ID == "": // a kept part has only some of its cut's messages, so it is used only if it is named
+			if why == nil && len(sh.newest) == 0 {
+				keptPart = cmp.Or(keptPart, id)
+			}
 		case why == nil:
 			sh.offer(b, damaged, len(s.VHosts) == 0)
 		case len(sh.newest) == 0:
@@ -109,6 +114,8 @@ func (s *Selection) findCandidates(dir *archive.Dir) (*candidates, error) {
 	switch {
 	case len(sh.newest) > 0:
 		return sh, nil
+	case keptPart != "":
+		return nil, badSelection("%v; the standby keeps earlier messages of it, which --id %s chooses (see warren standby status)", lacks, keptPart)
 	case len(ids) > 1:
 		return nil, badSelection("%v; no earlier backup has it either", lacks)
 	}

@@ -5,8 +5,11 @@ package simulation
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
@@ -71,6 +74,82 @@ func TestStandbyKeepsTheLastCopyOfLostMessages(t *testing.T) {
 		n.holdsNumbers("q", 0, 20)
 		n.holdsNumbers("of-a-dead-node", 0, 4)
 		n.holdsNumbers("unharmed", 0, 3)
+	})
+}
+
+func TestStandbyKeepsTheQueueOfANodeThatIsRemovedDuringARound(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := twoSites(t, 1, 3, 1)
+		leader, _, third := s.primary.roles()
+		s.primary.fill(third, "q", 4)
+		_, err := answer(leader, time.Minute, admin.ForgetRemoved, selection.Forget{VHost: "/", Queue: "q"}) // an erasure is no deletion
+		must(t, err)
+		var armed, knowsNodes, paused atomic.Bool
+		removed := make(chan struct{})
+		s.before = func(request string, _ any) {
+			followsNodes := knowsNodes.Swap(request == string(admin.BackupCluster))
+			if followsNodes && armed.CompareAndSwap(true, false) {
+				paused.Store(true)
+				<-removed
+			}
+		}
+		s.follow()
+		s.keeps()
+		third.Kill()
+		time.Sleep(time.Minute)
+		s.await("a partial cut", func(r *standby.Record) bool { return r.Partial != nil })
+		armed.Store(true)
+		s.primary.Eventually(time.Minute, "a round that has learnt the cluster's nodes, and not yet its queues", paused.Load)
+		insist(leader, admin.ForgetNode, admin.Removal{Force: true, Name: third.Name()})
+		close(removed)
+		s.keeps("4 lost q")
+	})
+}
+
+func TestStandbyKeepsThePurgeOfAQueueThatIsDeletedAtOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := twoSites(t, 1, 3, 1)
+		leader, other, _ := s.primary.roles()
+		must(t, setPolicy(leader, mirrored))
+		s.primary.fill(other, "q", 5)
+		kill := s.follow()
+		s.keeps()
+		kill()
+		ch := leader.channel()
+		_, err := ch.QueuePurge("q", false)
+		must(t, err)
+		_, err = ch.QueueDelete("q", false, false, false)
+		must(t, err)
+		s.follow()
+		kept := s.keeps("5 purged q")[0]
+
+		// The part lacks the other queues of its cut, so a restore uses it only if it is named.
+		_, err = tool{node: leader, dir: s.dir}.tryRestore(t.Context(), backup.RestoreOptions{Selection: backup.Selection{Queue: "q"}})
+		if err == nil || !strings.Contains(err.Error(), "--id "+kept.Backup) {
+			t.Fatalf("a restore without an ID ends with the error %v", err)
+		}
+		s.restoreKept(leader, kept)
+		leader.holdsNumbers("q", 0, 5)
+	})
+}
+
+// A restart sets the positions back if the last messages were transient. The standby must not take the whole backlog for lost.
+func TestStandbyKeepsOnlyWhatARestartHasLost(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, _ := followed(t, 1)
+		n := s.primary.Nodes[0]
+		restart := func(end func()) {
+			ch := n.channel()
+			for range 3 {
+				must(t, ch.Publish("", "q", false, false, rabbit.Publishing{Body: []byte("transient")}))
+			}
+			s.keeps()
+			end()
+			n.Start()
+		}
+		restart(func() { must(t, n.Stop()) })
+		restart(n.Kill)
+		s.keeps("3 lost q")
 	})
 }
 

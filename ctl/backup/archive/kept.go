@@ -2,6 +2,7 @@ package archive
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -152,7 +153,7 @@ func surplusParts(parts []sizedPart, s share) (surplus []*Backup) {
 		surplus, total = append(surplus, fitting[0].Backup), total-fitting[0].bytes
 	}
 	for len(fitting) > MaxKeptParts {
-		i := oldestOfBusiestQueue(fitting)
+		i := mostRoutinePart(fitting)
 		surplus, fitting = append(surplus, fitting[i].Backup), slices.Delete(fitting, i, i+1)
 	}
 	return surplus
@@ -169,17 +170,36 @@ func inOrderOfGivingUp(parts []sizedPart) []sizedPart {
 	return slices.SortedFunc(slices.Values(parts), func(a, b sizedPart) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.ID, b.ID)) })
 }
 
-// oldestOfBusiestQueue returns the index of the first part of the queue that has the most parts. So a queue that is purged all the time does
-// not displace the parts of other queues. A part counts for its first queue, and parts with lost messages count only if there are no others.
-func oldestOfBusiestQueue(parts []sizedPart) int {
+// mostRoutinePart returns the index of the part to give up because there are too many, so that routine purges and deletions do not displace
+// a mistake. Removals are of one kind if they are purges of one queue, or deletions in one virtual host. A part is as routine as the rarest
+// kind in it, and the first of the most routine parts goes. Parts with lost messages go only if there are no others.
+func mostRoutinePart(parts []sizedPart) (index int) {
+	kindOf := func(q *Queue) Name {
+		if q.Kept.Cause == CauseDeleted {
+			return Name{VHost: q.VHost}
+		}
+		return q.Name
+	}
 	counts, most := map[Name]int{}, 0
 	for _, p := range parts {
-		if p.hasOnlyRemovals() {
-			counts[p.Queues[0].Name]++
-			most = max(most, counts[p.Queues[0].Name])
+		kinds := map[Name]bool{}
+		for i := range p.Queues {
+			kinds[kindOf(&p.Queues[i])] = true
+		}
+		for kind := range kinds {
+			counts[kind]++
 		}
 	}
-	return slices.IndexFunc(parts, func(p sizedPart) bool { return counts[p.Queues[0].Name] == most })
+	for i, p := range parts {
+		rarest := math.MaxInt
+		for j := range p.Queues {
+			rarest = min(rarest, counts[kindOf(&p.Queues[j])])
+		}
+		if p.hasOnlyRemovals() && rarest > most {
+			index, most = i, rarest
+		}
+	}
+	return index
 }
 
 // partsToMakeRoom chooses the parts to give up because the disk is full: in the order of surplusParts, until half of their space is free.

@@ -25,12 +25,28 @@ func (q *Queue) SharedWith(other *Queue) (n uint64) {
 
 // blocksBeyond returns the queue's blocks without the messages that a later backup of the same queue has too. later may be nil.
 func (q *Queue) blocksBeyond(later *Queue) (blocks []Block) {
-	if later == nil || later.isSetBackFrom(q) { // a queue that was set back gives the same epochs and positions to other messages
+	if later == nil {
 		return q.Blocks
 	}
-	has := later.positionsByEpoch()
+	// A queue that was set back may give the same epochs and positions to other messages. So only the blocks that the later backup has
+	// reused, after a comparison with the queue, are known to have the same messages.
+	type identity struct {
+		epoch  uint64
+		file   string
+		offset int64
+	}
+	identify := func(b Block) identity {
+		if later.isSetBackFrom(q) {
+			return identity{b.Epoch, b.File, b.Offset}
+		}
+		return identity{epoch: b.Epoch}
+	}
+	has := map[identity]snapshot.Set{}
+	for _, block := range later.Blocks { // blocks are in ascending order, so the sets stay sorted
+		has[identify(block)] = append(has[identify(block)], block.Positions...)
+	}
 	for _, block := range q.Blocks {
-		block.Positions = block.Positions.Without(has[block.Epoch])
+		block.Positions = block.Positions.Without(has[identify(block)])
 		if len(block.Positions) > 0 {
 			block.NoteDeliveries(&snapshot.Survey{Redelivered: block.Redelivered, Counts: block.Counts, RetryTimes: block.Dues})
 			blocks = append(blocks, block)

@@ -59,15 +59,13 @@ const (
 )
 
 // coverageByManifest judges the queues of a backup without reading its data files. missing has the names that the backup lists as missing.
+// A backup that lists a queue as missing and has it too has read the queue's present messages, even if there were none.
 func coverageByManifest(missing map[Name]bool) func(*Queue) coverage {
 	return func(q *Queue) coverage {
-		switch {
-		case !missing[q.Name]:
-			return coverageAll
-		case len(q.Blocks) > 0:
+		if missing[q.Name] {
 			return coverageSome
 		}
-		return coverageNone
+		return coverageAll
 	}
 }
 
@@ -178,7 +176,7 @@ func (t *trail) add(q *Queue, coverageOf func(*Queue) coverage) (c lastCopy, nee
 	case has == coverageAll:
 		t.whole, needed = true, len(q.Blocks) > 0
 	case has != coverageNone && !t.partly:
-		t.partly, needed = has == coverageSome, true
+		t.partly, needed = has == coverageSome, len(q.Blocks) > 0
 	}
 	t.hasPurgeClaim = t.hasPurgeClaim || (needed && c.Cause == CausePurged)
 	return c, needed
@@ -190,9 +188,10 @@ func (t *trail) hasLostSince(q *Queue) bool {
 	return lost && !t.current.hasRegainedSince(q)
 }
 
-// hasRegainedSince reports whether the queue has lost messages since an older backup, and has got all of them back. q may be nil.
+// hasRegainedSince reports whether the queue has lost messages since an older backup, and has got all of them back. A purge also ends the
+// wait for lost messages, but brings none back. q may be nil.
 func (q *Queue) hasRegainedSince(older *Queue) bool {
-	return q != nil && q.Regained && q.Lost > older.Lost && !q.isSetBackFrom(older)
+	return q != nil && q.Regained && q.Lost > older.Lost && q.PurgedAt == older.PurgedAt && !q.isSetBackFrom(older)
 }
 
 // isErased reports whether an operator has destroyed the messages of a claim on purpose.
@@ -214,8 +213,8 @@ func (h *history) review(q *Queue) (c lastCopy, needed bool) {
 	}
 	c, needed = lastCopy{Queue: q, Claim: *q.Kept}, true
 	switch q.Kept.Cause {
-	case CauseLost: // a purge also settles the queue's losses, but brings no message back
-		needed = !current.hasRegainedSince(q) || current.PurgedAt != q.PurgedAt || h.unread[q.Name]
+	case CauseLost:
+		needed = !current.hasRegainedSince(q) || h.unread[q.Name]
 	case CauseUnread, CauseDeleted: // the queue may be back, with or without its messages
 		t := h.trailOfAbsent(q)
 		if current != nil {

@@ -74,6 +74,7 @@ func TestWhatAStandbyKeeps(t *testing.T) {
 	purged, lost := with(holding(11, 11), purgedAt(100)), with(holding(11, 11), promotedWithLoss)
 	regained := with(with(holding(11, 11), promotedWithLoss), func(q *Queue) { q.Regained = true })
 	deleted := admin.QueueFate{DeletedAt: 100}
+	copiedAnew := func(q *Queue) { q.Blocks[0].File = "other" }
 	for name, c := range map[string]struct {
 		then []step
 		want string
@@ -104,7 +105,8 @@ func TestWhatAStandbyKeeps(t *testing.T) {
 		"lost":                      {[]step{{queue: lost}, {queue: lost, now: 9 * late, fate: admin.QueueFate{ErasedUntil: late}}}, "0: 10 lost"},
 		"lost with its node":        {[]step{{unread: true}, {fate: admin.QueueFate{Lost: true}}}, "0: 10 lost"},
 		"damaged":                   {[]step{{queue: with(holding(3, 11), func(q *Queue) { q.Lost = 2 })}}, "0: 2 lost"},
-		"set back":                  {[]step{{queue: holding(1, 5)}}, "0: 10 lost"},
+		"set back":                  {[]step{{queue: with(holding(1, 5), copiedAnew)}}, "0: 10 lost"},
+		"set back to a known state": {[]step{{queue: holding(1, 5)}}, "0: 6 lost"},
 		"down for a while":          {[]step{{unread: true}, {queue: holding(5, 11)}}, ""},
 		"returned":                  {[]step{{queue: lost, unread: true}, {queue: regained}}, ""},
 		"given up":                  {[]step{{queue: lost, unread: true}, {queue: lost}}, "0: 10 lost"},
@@ -113,6 +115,7 @@ func TestWhatAStandbyKeeps(t *testing.T) {
 			[]step{{queue: lost}, {queue: with(new(*regained), purgedAt(100))}}, "0: 10 lost",
 		},
 		"down after a partial cut": {[]step{{queue: holding(1, 15), unread: true}, {unread: true}}, "1: 14 unread"},
+		"consumed in partial cuts": {[]step{{queue: holding(11, 15), unread: true}, {queue: holding(15, 15), unread: true}}, ""},
 	} {
 		if got := keptAfter(append([]step{full}, c.then...)); got != c.want {
 			t.Errorf("%s: the standby keeps %q, want %q", name, got, c.want)
@@ -160,6 +163,21 @@ func TestPruneKeepsTheLastBackupBeforeAPurge(t *testing.T) {
 	}
 	if got := nights(t, []clock.Even{0, before(1), before(2), before(3), before(4)}); !slices.Equal(got, []int{3, 4}) {
 		t.Errorf("with a purge every day, the nights %v remain", got)
+	}
+}
+
+// A purge ends the wait for lost messages, so the queue then reports that none is missing.
+func TestAPurgeDoesNotEndTheClaimToLostMessages(t *testing.T) {
+	lost := with(holding(11, 11), promotedWithLoss)
+	purged := with(new(*lost), func(q *Queue) { q.Regained, q.PurgedAt = true, 100 })
+	newest := &Backup{Queues: []Queue{*purged}}
+	h := newHistory(newest, 0, nil)
+	var last []lastCopy
+	for _, q := range []*Queue{purged, lost, holding(1, 11)} {
+		last = h.add(&Backup{Queues: []Queue{*q}}, coverageByManifest(nil))
+	}
+	if len(last) != 1 || last[0].Cause != CauseLost {
+		t.Errorf("the backup from before the loss has the last copies %+v", last)
 	}
 }
 
@@ -214,6 +232,27 @@ func TestWhichPartsAreGivenUp(t *testing.T) {
 		parts = append(parts, part(fmt.Sprintf("5%03d", i), "busy", CausePurged, 1))
 	}
 	wantGone("with too many parts", surplusParts(parts, share{1000, 1000}), "5000")
+}
+
+func TestRoutineRemovalsDoNotDisplaceAMistake(t *testing.T) {
+	removal := func(name string, claim Claim) Queue { return Queue{Name: Name{"/", name}, Kept: &claim} }
+	purged, deleted := Claim{Cause: CausePurged}, Claim{Cause: CauseDeleted}
+	for name, c := range map[string]struct {
+		routine func(round int) Queue
+		mistake Queue
+	}{
+		"purges":    {func(int) Queue { return removal("busy", purged) }, removal("orders", purged)},
+		"deletions": {func(round int) Queue { return removal(fmt.Sprint("job-", round), deleted) }, removal("orders", purged)},
+	} {
+		var parts []sizedPart
+		for round := range MaxKeptParts + 1 {
+			parts = append(parts, sizedPart{&Backup{ID: fmt.Sprintf("%03d", round), Queues: []Queue{c.routine(round)}}, 1})
+		}
+		parts[0].Queues = append(parts[0].Queues, c.mistake)
+		if gone := surplusParts(parts, share{1000, 1000}); len(gone) != 1 || gone[0].ID != "001" {
+			t.Errorf("with routine %s, %d parts go, the first of which is %s", name, len(gone), gone[0].ID)
+		}
+	}
 }
 
 // BenchmarkRetentionOfARound measures what the rule adds to each round of a follower whose 10,000 queues are only consumed.

@@ -26,12 +26,19 @@ func (s *objectSet) planForeignSources(ctx context.Context) error {
 	if s.rehearsal { // a rehearsal creates no shovel
 		return nil
 	}
-	own, err := s.listeners(ctx)
+	running := s.runningCopies()
+	own, err := s.listeners(ctx, slices.Concat(s.late, running))
 	if err != nil {
 		return err
 	}
 	competesWithOriginal := func(o catalog.Object) bool {
 		return s.out.Backup.Cluster != s.cluster.info.ID && own.readsOtherBroker(o)
+	}
+	for _, o := range running {
+		if competesWithOriginal(o) {
+			s.tellOperator("%s was in this cluster before the restore, for instance from load_definitions, so it is not held; if cluster %q "+
+				"still runs, both take messages from the same queue at another broker", catalog.Describe(o), s.out.Backup.ClusterName)
+		}
 	}
 	var late []catalog.Object
 	for _, o := range s.late {
@@ -55,6 +62,15 @@ func (s *objectSet) planForeignSources(ctx context.Context) error {
 	return nil
 }
 
+// runningCopies returns the objects of the backup that the cluster has already without a hold, unless the operator expects them to run.
+func (s *objectSet) runningCopies() []catalog.Object {
+	if s.StartShovels || s.isRelated() || s.out.Resumed {
+		return nil
+	}
+	onlyInCluster := catalog.Without(slices.Clone(s.present), s.wanted)
+	return slices.DeleteFunc(catalog.Without(slices.Clone(s.present), onlyInCluster), catalog.IsHeld)
+}
+
 // noteHeld names the held shovels and upstreams with the command that starts each, also those that an earlier attempt has created.
 func (s *objectSet) noteHeld() {
 	existing := catalog.Without(slices.Clone(s.present), s.late)
@@ -74,9 +90,9 @@ func (s *objectSet) noteHeld() {
 	s.note("once the original cluster is gone or stopped, start all that are held with: %s --all", command)
 }
 
-// listeners asks the cluster for its listeners, if the address of a restored shovel or upstream names a host.
-func (s *objectSet) listeners(ctx context.Context) (own ownListeners, _ error) {
-	if !slices.ContainsFunc(s.late, own.readsOtherBroker) {
+// listeners asks the cluster for its listeners, if one of the objects is a shovel or an upstream whose address names a host.
+func (s *objectSet) listeners(ctx context.Context, objects []catalog.Object) (own ownListeners, _ error) {
+	if !slices.ContainsFunc(objects, own.readsOtherBroker) {
 		return own, nil
 	}
 	err := s.cluster.onAnyNode(ctx, func(ctx context.Context, n admin.Node) error {

@@ -56,3 +56,21 @@ func TestClusterThatCannotHoldGetsNoHeldShovel(t *testing.T) {
 		}
 	}
 }
+
+func TestShovelThatAlreadyRunsInACopyIsNamed(t *testing.T) {
+	shovel := func(name string, held bool) catalog.Object {
+		data, err := state.Encode(&state.SetParameter{
+			Vhost: "/", Component: parameter.ComponentShovel, Name: name, Held: held,
+			Value: `{"src-uri":"amqp://other","src-queue":"a","dest-uri":"amqp://","dest-queue":"b"}`,
+		}, state.Request{})
+		must.Succeed(t, err)
+		return catalog.Object{Kind: catalog.Parameter, VHost: "/", Name: name, Detail: parameter.ComponentShovel, Commands: [][]byte{data}}
+	}
+	s := &objectSet{attempt: &attempt{cluster: &cluster{info: admin.BackupClusterInfo{ID: "new"}}}}
+	s.out.Backup = &archive.Backup{Cluster: "old"}
+	s.wanted = []catalog.Object{shovel("loaded", false), shovel("held", false)}
+	s.present = []catalog.Object{shovel("loaded", false), shovel("held", true), shovel("own", false)}
+	if running := s.runningCopies(); len(running) != 1 || running[0].Name != "loaded" {
+		t.Errorf("the running copies are %v", running)
+	}
+}

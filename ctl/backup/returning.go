@@ -28,7 +28,8 @@ func (q *source) returningReason() string {
 			continue
 		}
 		if c := queuecontents.Of(*sources, AccountOf(&q.survey)); c.MayGrow() {
-			return fmt.Sprintf("%s, and only the %d present ones are saved; %s%s", c.DescribeReturning(), c.Present, c.Remedy(), giveUpAdvice(c.WaitsFor))
+			// The text has no count of the present messages, because a standby's follower prints it again whenever it changes.
+			return fmt.Sprintf("%s, and only the messages that it has now are saved; %s%s", c.DescribeReturning(), c.Remedy(), giveUpAdvice(c.WaitsFor))
 		}
 	}
 	return ""
@@ -72,8 +73,8 @@ func (r *restoreJob) noteLostBefore(sh *candidates) {
 			}
 			delete(hasLost, was.ID)
 			if n := was.Messages() - was.SharedWith(now); n > 0 {
-				r.note("%s lost messages before backup %s was made. The earlier backup %s has %d messages of the queue that this one lacks, "+
-					"though consumers may have had some of them; to add that backup's messages, restore with --id %s --vhost %s --queue %s --if-not-empty append",
+				r.note("%s lacked messages after a failure when backup %s was made. The earlier backup %s has %d messages of the queue that this one lacks, "+
+					"unless consumers have had them or you have restored them already; to add that backup's messages, restore with --id %s --vhost %s --queue %s --if-not-empty append",
 					now.Name, b.ID, id, n, id, why.Quote(now.VHost), why.Quote(now.Name.Name))
 			}
 		}

@@ -226,7 +226,9 @@ func (c *backupCall) sayPruned(p archive.PruneResult) {
 		c.printInfo("Note: %s, so it does not count", s)
 	}
 	for _, s := range p.RetainedForQueues {
-		queues := fmt.Sprintf("%s (%s)", s.Queues[0], s.Causes[0])
+		isLoss := func(cause archive.Cause) bool { return !archive.Claim{Cause: cause}.IsRemoval() }
+		named := max(0, slices.IndexFunc(s.Causes, isLoss)) // a loss must not hide behind a purge or a deletion
+		queues := fmt.Sprintf("%s (%s)", s.Queues[named], s.Causes[named])
 		if len(s.Queues) > 1 {
 			queues += fmt.Sprintf(" and %d more", len(s.Queues)-1)
 		}

@@ -28,7 +28,7 @@ func firstFew(all []string) []string {
 func assessCut(b *archive.Backup, primary admin.BackupClusterInfo, mapNodes map[string]string) (problems, notes []string) {
 	var missing, unmapped, transient []string
 	for _, m := range b.Missing {
-		missing = append(missing, fmt.Sprintf("the newest cut lacks %s", m))
+		missing = append(missing, fmt.Sprintf("the newest cut is partial: %s", m))
 	}
 	objects, err := catalog.Unpack(b.Catalog)
 	for _, o := range objects {

@@ -78,13 +78,14 @@ func (k KeptQueue) String() string {
 	return fmt.Sprintf("%d messages of %s, %s", k.Messages, k.Name, cmp.Or(event, string(k.Cause)))
 }
 
-// describePart names the first queue of a kept part, and counts the others.
+// describePart names one queue of a kept part, and counts the others. A queue that has lost messages is preferred, since it is the most urgent.
 func describePart(part *archive.Backup) string {
-	text := keptQueues(part, 0)[0].String()
-	if more := len(part.Queues) - 1; more > 0 {
-		text += fmt.Sprintf(", and %d messages of %d more queues", part.Messages()-part.Queues[0].Messages(), more)
+	kept := keptQueues(part, 0)
+	named := kept[max(0, slices.IndexFunc(kept, KeptQueue.IsLoss))]
+	if len(kept) == 1 {
+		return named.String()
 	}
-	return text
+	return fmt.Sprintf("%s, among %d messages of %d queues", named, part.Messages(), len(kept))
 }
 
 // cuts returns the IDs of the cuts that a take-over can use, the newest first. The last complete cut stays whole beside a partial one,

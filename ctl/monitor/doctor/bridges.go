@@ -56,7 +56,8 @@ func (e *examination) checkShovels() {
 		Cause: "The source or the destination cannot be reached, is gone, refuses the shovel or its messages, or blocks it. " +
 			"If the destination cannot route some messages, only those wait. " +
 			"Or the shovel is held back, because nodes have died while they ran it, or because a restore has held it.",
-		Remedy: "Fix what the error names; the shovel then goes on by itself, or after 'rabbitmqctl restart_shovel'.",
+		Remedy: "Fix what the error names; the shovel then goes on by itself, or after 'rabbitmqctl restart_shovel'. " +
+			"One that a restore has held starts with 'rabbitmqctl start_held'.",
 	}, func(admin.Subject) string { return Command("rabbitmqctl", runner, "shovel_status") })
 }
 

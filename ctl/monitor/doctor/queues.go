@@ -182,7 +182,8 @@ func (e *examination) reportOutages(t queueTroubles) {
 		Kind: "messages_lost", Severity: admin.SeverityCritical,
 		Cause: "A disk was damaged, or a mirror was promoted that was not synchronised, and no other copy has brought the messages back. " +
 			"An unknown number can stay unknown even if all messages have come back, so check that some are missing before you restore any.",
-		Remedy: "Start any node that is away, and check 'rabbitmqctl salvage' on each node. If the messages stay lost, restore a backup. " +
+		Remedy: "Start any node that is away, and check 'rabbitmqctl salvage' on each node. If the messages stay lost, restore a backup, " +
+			"or the messages that a standby keeps ('warren standby status'). " +
 			"A queue keeps this count until it is deleted, so afterwards use --ignore messages_lost.",
 	}, e.whyCommand)
 	e.addAbout(t.recovered, "queue may lack messages since a recovery", "queues may lack messages since a recovery", admin.Finding{

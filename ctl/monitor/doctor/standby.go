@@ -46,7 +46,8 @@ func (e *examination) checkStandbys() {
 		default:
 			f.Kind, f.Severity = "standby", admin.SeverityNote
 			f.Summary = fmt.Sprintf("The standby %q is %s behind", s.Name, admin.FormatDuration(s.Age))
-			f.Cause, f.Remedy = "A forced take-over would lack what was published since.", "Nothing has to be done."
+			f.Cause = "A forced take-over would lack what was published since."
+			f.Remedy = "Nothing has to be done. After a loss or a mistake, 'warren standby status' lists the messages that the standby keeps."
 		}
 		e.add(f)
 	}

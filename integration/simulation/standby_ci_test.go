@@ -137,7 +137,7 @@ func TestStandbyKeepsItsCompleteCutWhileAQueueIsDown(t *testing.T) {
 			s.follow()
 			s.awaitCut()
 			s.primary.Nodes[2].Kill()
-			says(t, s.await("a partial cut", func(r *standby.Record) bool { return r.Partial != nil }).Problems, `lacks queue "alone"`)
+			says(t, s.await("a partial cut", func(r *standby.Record) bool { return r.Partial != nil }).Problems, `is partial: queue "alone"`)
 			s.refuses(standby.PromoteOptions{Force: true}, "--partial")
 			publish(t, ch, "q", 5, 7)
 			time.Sleep(5 * time.Second)

@@ -1,7 +1,7 @@
 # The benchmarks. The Makefile includes this file.
 
 ##@ Benchmarks
-.PHONY: bench bench-full bench-rates bench-volumes bench-growth bench-start bench-parts bench-perftest bench-amqp10 bench-mqtt bench-groups bench-offsite
+.PHONY: bench bench-full bench-rates bench-volumes bench-growth bench-start bench-parts bench-perftest bench-amqp10 bench-mqtt bench-groups bench-requests bench-offsite
 
 # Takes about an hour. Compares with RabbitMQ 3.13.7 and 4.2.5, which bench/peer/rabbitmq-cluster installs (micromamba) and starts;
 # BENCH_PEER= (empty) measures Warren alone. The clusters live in .warren/. Nothing else should run meanwhile. If a measurement fails, the
@@ -54,3 +54,6 @@ GIGABYTES ?= 1 10
 bench-offsite: build bin/seaweedfs/bin/weed ## measure the push and the pull of backups beside rclone, and print a table (GIGABYTES=)
 	.ci/need rclone
 	GIGABYTES='$(GIGABYTES)' $(GO) test -tags compare -timeout 2h -count=1 -v -run TestOffsiteFigures ./integration/compare
+
+bench-requests: ## list what each changing request costs in a cluster of ten times the size, the worst ratio first
+	$(GO) test -tags soak -timeout 2h -run '^$$' -bench RequestsInALargeCluster -benchtime 1x ./integration

@@ -86,7 +86,7 @@ func Session(t *testing.T, page, heading string) (commands, outputs []string) {
 	return commands, outputs
 }
 
-func InProcess(t *testing.T, c *cluster.Cluster, node, line, stdin string) cluster.Result {
+func InProcess(t testing.TB, c *cluster.Cluster, node, line, stdin string) cluster.Result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	env := command.SystemEnv()

@@ -129,7 +129,9 @@ func newRequestMeter(c *cluster.Cluster) *requestMeter {
 }
 
 func (m *requestMeter) during(work func()) (used, took time.Duration) {
-	total := func() time.Duration { return m.cluster.ProcessorTime(1) + m.cluster.ProcessorTime(2) + m.cluster.ProcessorTime(3) }
+	total := func() time.Duration {
+		return m.cluster.ProcessorTime(1) + m.cluster.ProcessorTime(2) + m.cluster.ProcessorTime(3)
+	}
 	before, began := total(), time.Now()
 	work()
 	return total() - before, time.Since(began)

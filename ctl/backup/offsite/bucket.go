@@ -30,7 +30,7 @@ type Bucket struct {
 	client                 *minio.Core
 	transport              *http.Transport
 	endpoint, name, prefix string
-	// unconditional is set once the store has refused the header If-None-Match as not implemented.
+	// unconditional makes uploads omit the header If-None-Match. It is set when the store answers that header with status 501.
 	unconditional atomic.Bool
 }
 

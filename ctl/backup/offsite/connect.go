@@ -90,7 +90,8 @@ func parseURL(address string) (name, prefix string, _ error) {
 	if err := s3utils.CheckValidBucketName(name); err != nil {
 		return "", "", fmt.Errorf("%q is not the name of a bucket: %w", name, err)
 	}
-	if prefix = strings.Trim(path.Clean("/"+prefix), "/"); prefix != "" {
+	prefix = strings.Trim(path.Clean("/"+prefix), "/")
+	if prefix != "" {
 		prefix += "/"
 	}
 	return name, prefix, nil

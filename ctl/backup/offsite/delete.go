@@ -39,7 +39,8 @@ func (p *pushJob) deletePruned(ctx context.Context, own []string, r *PushResult)
 	case err != nil:
 		r.NotDeleted = err
 	default:
-		if r.NotDeleted = p.deleteBackups(ctx, doomed); r.NotDeleted == nil {
+		r.NotDeleted = p.deleteBackups(ctx, doomed)
+		if r.NotDeleted == nil {
 			r.Deleted = doomed
 		}
 	}

@@ -193,7 +193,8 @@ func readKeyFile(file string, add func(key string) error) error {
 	for line := range textfile.Lines(string(textfile.Decode(text))) {
 		number++
 		key, _, _ := strings.Cut(line, "#")
-		if key = strings.TrimSpace(key); key == "" {
+		key = strings.TrimSpace(key)
+		if key == "" {
 			continue
 		}
 		err := textfile.CheckValue(key)

@@ -269,7 +269,8 @@ func (p *pushJob) takeBuffer(size int64) (buffer []byte, release func()) {
 		p.oversized.Lock()
 		return make([]byte, 0, size), p.oversized.Unlock
 	}
-	if buffer = <-p.freeBuffers; int64(cap(buffer)) < size {
+	buffer = <-p.freeBuffers
+	if int64(cap(buffer)) < size {
 		buffer = make([]byte, 0, min(2*size, bufferBytes))
 	}
 	return buffer, func() { p.freeBuffers <- buffer }

@@ -109,7 +109,7 @@ type Assignment struct {
 	// MissedPreviousEpoch is set unless this node is known to have followed the previous epoch's master until the queue went down.
 	MissedPreviousEpoch bool
 	// Late is set if the queue has continued after an outage without comparing this copy, which may therefore hold confirmed messages that
-	// the queue lacks. It is this node's entry in state.Queue.LateCopies.
+	// the queue lacks. It comes from state.Queue.LateCopyAt.
 	Late state.LateCopy
 	// Purge is the last purge that an absent copy may have missed, or nil.
 	Purge *state.Purge

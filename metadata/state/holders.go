@@ -94,7 +94,7 @@ func (s *State) releaseHolder(index uint64, c *ReleaseHolder) Result {
 	}
 	m.Holder, m.AutoSync = false, m.AutoSync || !m.Temporary // the master goes on filling the copy
 	// The copy has quarantined its late end. If it still counted as late, it would ask to be readmitted when it loses its place.
-	q.LateCopies = slices.DeleteFunc(q.LateCopies, func(l LateCopy) bool { return l.Node == c.Node })
+	s.endLateCopy(q, c.Node)
 	s.assign(q)
 	s.publish(index, q)
 	return r

@@ -94,6 +94,18 @@ func (q *Queue) LateCopy(node string) (late LateCopy, ok bool) {
 	return LateCopy{}, false
 }
 
+// LateCopyAt returns the entry that applies to the node's copy if the copy's last stored epoch is epoch. That is the entry in LateCopies,
+// unless the copy is older than the recovery of its former entry. Its disk has then forgotten that the copy quarantined its late end, and
+// the former entry applies again.
+func (q *Queue) LateCopyAt(node string, epoch uint64) (late LateCopy, ok bool) {
+	for _, former := range q.FormerLateCopies {
+		if former.Node == node && epoch < max(former.Epoch, former.Again) {
+			return former, true
+		}
+	}
+	return q.LateCopy(node)
+}
+
 // LateMessages returns how many extra messages late copies have reported during the queue's life, less those that were published again.
 func (q *Queue) LateMessages() (n uint64) {
 	for _, end := range q.LateEnds {
@@ -160,14 +172,32 @@ func (q *Queue) recordLateCopies(c *RecoverQueue, hasHolders bool) {
 	}
 }
 
-// pruneLateCopies drops the late copies that are synchronised again, or whose nodes were removed from the cluster. A copy whose node is
-// merely no member any more stays, because it is still on that node's disk.
+// pruneLateCopies ends the entries of the late copies that are synchronised again, and drops those of nodes that were removed from the
+// cluster. A copy whose node is merely no member any more stays, because it is still on that node's disk.
 func (s *State) pruneLateCopies(q *Queue) {
-	q.LateCopies = slices.DeleteFunc(q.LateCopies, func(l LateCopy) bool {
+	for _, m := range q.Members {
+		if m.Synchronised {
+			s.endLateCopy(q, m.Node)
+		}
+	}
+	isRemoved := func(l LateCopy) bool {
 		_, known := s.Node(l.Node)
-		m := q.member(l.Node)
-		return !known || (m != nil && m.Synchronised)
-	})
+		return !known
+	}
+	q.LateCopies, q.FormerLateCopies = slices.DeleteFunc(q.LateCopies, isRemoved), slices.DeleteFunc(q.FormerLateCopies, isRemoved)
+}
+
+// endLateCopy moves the node's entry, if it has one, from LateCopies to FormerLateCopies. The copy has quarantined its late end by then.
+func (s *State) endLateCopy(q *Queue, node string) {
+	late, ok := q.LateCopy(node)
+	if !ok {
+		return
+	}
+	isOfNode := func(l LateCopy) bool { return l.Node == node }
+	q.LateCopies = slices.DeleteFunc(q.LateCopies, isOfNode)
+	if s.FeatureEnabled(FeatureRelease9) {
+		q.FormerLateCopies = append(slices.DeleteFunc(q.FormerLateCopies, isOfNode), late)
+	}
 }
 
 func (s *State) countLateEnd(c *CountLateEnd) Result {

@@ -15,3 +15,27 @@ func TestCopyThatMissesASecondRecoveryIsLateAgain(t *testing.T) {
 		t.Errorf("after the second recovery: %+v", late)
 	}
 }
+
+func TestSynchronisedCopyIsLateAgainIfItsDiskForgetsTheRecovery(t *testing.T) {
+	m := newMachine8(t, "a", "b", "c")
+	m.policy("ha", "^", haTwo)
+	id := m.declare("q", "a").ID
+	m.down(ReasonFailure, "a", "b")
+	m.up8("a", 2)
+	m.ok(&RecoverQueue{Queue: id, Epoch: 1, Node: "a", Incarnation: 2, Next: 5})
+	m.ok(&MasterActing{Queue: id, Epoch: 2, Node: "a", Incarnation: 2})
+	want, _ := m.queue(id).LateCopy("b")
+	m.up8("b", 2)
+	m.ready(id, "b")
+	m.synchronised(id, "b")
+	q := m.queue(id)
+	if late, isLate := q.LateCopyAt("b", 2); isLate {
+		t.Errorf("a copy that has stored the new epoch is late: %+v", late)
+	}
+	if late, _ := q.LateCopyAt("b", 1); late != want || !late.Concerns(1) {
+		t.Errorf("a copy that has forgotten the new epoch has %+v, not %+v", late, want)
+	}
+	if late, isLate := q.LateCopyAt("a", 1); isLate {
+		t.Errorf("the copy that continued the queue is late: %+v", late)
+	}
+}

@@ -146,6 +146,7 @@ func (s *State) withdrawPromotion(q *Queue, m *Member) {
 	}
 	q.Master, q.LastLossEpoch, q.LossyPromotion = promotion.Predecessor, promotion.EarlierLossEpoch, undo.Earlier
 	q.LateCopies = slices.Clone(undo.LateCopies)
+	q.FormerLateCopies = slices.DeleteFunc(q.FormerLateCopies, func(l LateCopy) bool { return slices.Contains(q.LateCopies, l) })
 	s.promoteSuccessor(q, true, func() []NodeIncarnation { return undo.Vouchers })
 	if q.AwaitsFollowingReport() {
 		q.PromotionUndo = undo

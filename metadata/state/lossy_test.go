@@ -48,7 +48,7 @@ func TestLateCopyThatWithdrawsIsLateAgain(t *testing.T) {
 	late := m.queue(id).LateCopies
 	m.down(ReasonFailure, "a")
 	m.ok(&ReportFollowing{Queue: id, Epoch: 3, Node: "b", Incarnation: 2})
-	if got := m.queue(id).LateCopies; len(late) != 1 || !reflect.DeepEqual(got, late) {
+	if got := m.queue(id).LateCopies; len(late) != 1 || !reflect.DeepEqual(got, late) || len(m.queue(id).FormerLateCopies) > 0 {
 		t.Errorf("the late copies were %+v, and are %+v", late, got)
 	}
 }

@@ -220,12 +220,12 @@ func (s *State) dropBindingAlone(b *Binding) {
 	s.changes = append(s.changes, Change{Kind: BindingRemoved, Vhost: b.Vhost, Binding: b})
 }
 
-// clone returns a copy of the record in which Members, LastSynchronised, Reserve and LateCopies may be changed. The other slices are shared, and must be
-// copied before they are written to.
+// clone returns a copy of the record in which Members, LastSynchronised, Reserve, LateCopies and FormerLateCopies may be changed. The other
+// slices are shared, and must be copied before they are written to.
 func (q *Queue) clone() *Queue {
 	c := *q
 	c.Members = slices.Clone(q.Members)
 	c.LastSynchronised, c.Reserve = slices.Clone(q.LastSynchronised), slices.Clone(q.Reserve)
-	c.LateCopies = slices.Clone(q.LateCopies)
+	c.LateCopies, c.FormerLateCopies = slices.Clone(q.LateCopies), slices.Clone(q.FormerLateCopies)
 	return &c
 }

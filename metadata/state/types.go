@@ -308,6 +308,8 @@ type Queue struct {
 	LateCopies   []LateCopy `msgpack:"late,omitempty"`
 	LateEnds     []LateEnd  `msgpack:"ends,omitempty"`
 	LateSalvaged uint64     `msgpack:"salv,omitempty"`
+	// FormerLateCopies (FeatureRelease9) has, for each node, its last entry in LateCopies that has ended (see [Queue.LateCopyAt]).
+	FormerLateCopies []LateCopy `msgpack:"exlate,omitempty"`
 	// Missed is read only by nodes of 0.7.0 and older. It has the nodes that were in Empty when the queue last continued with a loss.
 	Missed []string `msgpack:"miss,omitempty"`
 	// GivenBack (FeatureRelease8) are the quarantined messages that have returned to the queue since its last loss, and GiveBackNode is the

@@ -125,6 +125,8 @@ type Remains struct {
 	Doubted bool
 	// MayHoldLost says that the open copy may have messages which its master has lost.
 	MayHoldLost bool
+	// Epoch is the last epoch that the copy has stored. It matters only if the queue has former late copies.
+	Epoch uint64
 }
 
 // Departure is the decision of [Depart]. The copy takes these steps in order, and is then deleted.
@@ -140,7 +142,7 @@ type Departure struct {
 
 // Depart decides what becomes of the messages in the copy on the node self, which the record no longer lists.
 func Depart(q *state.Queue, self string, r Remains) Departure {
-	late, isLate := q.LateCopy(self)
+	late, isLate := q.LateCopyAt(self, r.Epoch)
 	d := Departure{
 		AskReadmission: (r.Doubted || r.MayHoldLost || isLate) && q.KeepsHolders(),
 		QuarantineAll:  r.Doubted || (isLate && late.Next == 0), // without a known position, any message may be one that the queue lacks

@@ -180,15 +180,15 @@ func TestDepart(t *testing.T) {
 		{notLate, Remains{}, false, ""},
 		{notLate, Remains{MayHoldLost: true}, true, ""},
 		{notLate, Remains{Doubted: true}, true, "all"},
-		{notLate, Remains{true, true}, true, "all"},
+		{notLate, Remains{Doubted: true, MayHoldLost: true}, true, "all"},
 		{unknownPosition, Remains{}, true, "all"},
 		{unknownPosition, Remains{MayHoldLost: true}, true, "all"},
 		{unknownPosition, Remains{Doubted: true}, true, "all"},
-		{unknownPosition, Remains{true, true}, true, "all"},
+		{unknownPosition, Remains{Doubted: true, MayHoldLost: true}, true, "all"},
 		{9, Remains{}, true, "from 9 "},
 		{9, Remains{MayHoldLost: true}, true, "from 9 "},
 		{9, Remains{Doubted: true}, true, "from 9 all"},
-		{9, Remains{true, true}, true, "from 9 all"},
+		{9, Remains{Doubted: true, MayHoldLost: true}, true, "from 9 all"},
 	} {
 		for _, keepsHolders := range []bool{false, true} {
 			q := &state.Queue{Durable: keepsHolders, LateCopies: []state.LateCopy{{Node: "b", Next: 4}}}
@@ -205,6 +205,15 @@ func TestDepart(t *testing.T) {
 			if got.AskReadmission != (c.readmit && keepsHolders) || quarantine != c.quarantine {
 				t.Errorf("%+v, holders are kept: %t: readmission %t, quarantine %q", c, keepsHolders, got.AskReadmission, quarantine)
 			}
+		}
+	}
+}
+
+func TestFormerLateCopyQuarantinesItsEndOnlyIfItHasForgottenTheRecovery(t *testing.T) {
+	q := &state.Queue{FormerLateCopies: []state.LateCopy{{Node: "a", Epoch: 5, Next: 9}}}
+	for epoch, want := range map[uint64]bool{4: true, 5: false} {
+		if got := Depart(q, "a", Remains{Epoch: epoch}); (got.QuarantineEnd != nil) != want {
+			t.Errorf("a copy of epoch %d: %+v", epoch, got)
 		}
 	}
 }

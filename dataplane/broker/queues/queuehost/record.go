@@ -106,7 +106,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	a.TwoDisks = q.ConfirmsOnTwoDisks()
 	a.OrdersGroups = declare.OrdersGroups(q)
 	a.Predecessor, a.ReleasesHolders = c.predecessor, len(a.Holders) > 0 && c.host.featureEnabled(state.FeatureRelease9)
-	a.Late, _ = q.LateCopy(self.Name)
+	a.Late, _ = q.LateCopyAt(self.Name, c.replica.History().Epoch)
 	c.reconsiderSecondCopy()
 	if err := c.replica.Assign(a); err != nil {
 		return err
@@ -136,7 +136,15 @@ func (c *queueCopy) nodesChanged(ev evNodes) error {
 // depart deletes this node's copy, because the queue's record no longer lists it. mastership.Depart decides what is done first for
 // messages that the queue may lack.
 func (c *queueCopy) depart() error {
-	remains := mastership.Remains{Doubted: c.doubted, MayHoldLost: c.replica != nil && c.replica.MayHoldLostMessages()}
+	if len(c.q.FormerLateCopies) > 0 { // only the open copy knows its epoch
+		if err := c.open(); err != nil {
+			return err
+		}
+	}
+	remains := mastership.Remains{Doubted: c.doubted}
+	if c.replica != nil {
+		remains.MayHoldLost, remains.Epoch = c.replica.MayHoldLostMessages(), c.replica.History().Epoch
+	}
 	plan := mastership.Depart(c.q, c.host.cfg.Self.Name, remains)
 	if plan.AskReadmission {
 		if asked, err := c.askForReadmission(); asked || err != nil {

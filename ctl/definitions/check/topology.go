@@ -18,7 +18,7 @@ import (
 	"warren/metadata/state"
 )
 
-// This file checks the definitions of exchanges, queues and bindings. An import never changes those that exist. Each entry becomes a
+// This file checks the definitions of exchanges, queues and bindings. An import only adds protection to those that exist. Each entry becomes a
 // command, which applyCommand tries on a copy of the metadata (c.trial) and adds to the result. The last argument of applyCommand is true
 // if the command does not count as a creation.
 
@@ -28,6 +28,7 @@ type QueueJSON struct {
 	AutoDelete bool           `json:"auto_delete"`
 	Durable    bool           `json:"durable"`
 	Name       string         `json:"name"`
+	Protected  bool           `json:"protected_from_deletion,omitempty"`
 	Type       string         `json:"type"`
 	VHost      string         `json:"vhost"`
 }
@@ -145,7 +146,7 @@ func (c *checker) queue(d admin.Definition) error {
 	}
 	if was, exists := c.s.Queue(q.VHost, q.Name); exists {
 		c.noteExisting(o, declare.SameQueue(was, declaration, state.Owner{}))
-		return nil
+		return c.protectQueue(q)
 	}
 	if !c.o.SingleObjects && state.IsHoldingQueue(q.Name) {
 		c.leaveOut(o, errors.New("its name is reserved for the queue of a delayed or history exchange"),
@@ -169,7 +170,18 @@ func (c *checker) queue(d admin.Definition) error {
 	if err == nil {
 		c.noteIneffective(o, declare.Ineffective(declaration.Arguments))
 	}
-	return c.noteIfRefused(o, err)
+	if err != nil {
+		return c.noteIfRefused(o, err)
+	}
+	return c.protectQueue(q)
+}
+
+// protectQueue gives a queue the protection that its entry has. An import never ends a protection.
+func (c *checker) protectQueue(q QueueJSON) error {
+	if was, exists := c.s.Queue(q.VHost, q.Name); !q.Protected || !exists || was.Protected {
+		return nil
+	}
+	return c.applyCommand(&state.Protect{Vhost: q.VHost, Queue: q.Name, On: true}, true)
 }
 
 // binding checks a binding's entry and creates it. A binding is skipped if either end is missing or was left out.

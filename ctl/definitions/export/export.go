@@ -147,6 +147,7 @@ func (e *exporter) topology(queues []*state.Queue, exchanges []*state.Exchange, 
 		if _, holding := q.HoldingExchange(); !holding && !q.Exclusive && !q.IsTable() { // a holding queue is created with its exchange
 			e.add(admin.SectionQueues, check.QueueJSON{
 				Arguments: field.DescribeTable(q.Arguments), AutoDelete: q.AutoDelete, Durable: q.Durable, Name: q.Name, Type: q.DeclaredType().String(), VHost: q.Vhost,
+				Protected: q.Protected,
 			})
 		}
 	}

@@ -82,6 +82,11 @@ func queueFields(t state.QueueType, durable, autoDelete bool, arguments info.Arg
 	return f
 }
 
+// declarationFields describes what an alteration can change of a queue.
+func declarationFields(q *state.Queue) fields {
+	return queueFields(q.DeclaredType(), q.Durable, q.AutoDelete, field.DescribeTable(q.Arguments))
+}
+
 func exchangeFields(x info.Exchange) fields {
 	return properties("type", x.Type, "durable", x.Durable, "auto_delete", x.AutoDelete, "internal", x.Internal).withArguments(x.Arguments)
 }
@@ -118,7 +123,9 @@ func fieldsOf(record any) fields {
 			Type: r.Type, Durable: r.Durable, AutoDelete: r.AutoDelete, Internal: r.Internal, Arguments: field.DescribeTable(r.Arguments),
 		})
 	case *state.Queue:
-		return queueFields(r.DeclaredType(), r.Durable, r.AutoDelete, field.DescribeTable(r.Arguments))
+		f := declarationFields(r)
+		f[fieldName{name: "protected_from_deletion"}] = jsonText(r.Protected)
+		return f
 	case *state.Binding:
 		return fields{}.withArguments(field.DescribeTable(r.Arguments))
 	}

@@ -35,6 +35,21 @@ func (p *planner) compareExchange(e entry, x *state.Exchange, wanted info.Exchan
 		"give the new exchange another name, or correct the file; a policy can set an alternate exchange"))
 }
 
+// missingProtection returns the command that protects an existing queue whose entry asks for that. Like a virtual host, a queue stays
+// protected if its entry lacks the key.
+func (p *planner) missingProtection(e entry, record any) []state.Command {
+	q, isQueue := record.(*state.Queue)
+	wanted, _ := check.ReadQueue(e.Definition) // the entry is readable
+	if !isQueue || !wanted.Protected || q.Protected {
+		return nil
+	}
+	if q.AutoDelete || q.Exclusive {
+		p.refuse(refusal(e.object, "it deletes itself, so it cannot be protected from deletion", "remove the key protected_from_deletion"))
+		return nil
+	}
+	return []state.Command{&state.Protect{Vhost: q.Vhost, Queue: q.Name, On: true}}
+}
+
 // compareQueue plans the alteration of a queue that differs from its entry. It compares with the queue's present declaration alone, since a
 // file that returns to a former declaration must change the queue back. s is the state after the first phase.
 func (p *planner) compareQueue(s *state.State, e entry, q *state.Queue, wanted check.QueueJSON) {
@@ -43,7 +58,7 @@ func (p *planner) compareQueue(s *state.State, e entry, q *state.Queue, wanted c
 		p.refuse(refusal(e.object, err.Error(), "use classic, quorum or stream"))
 		return
 	}
-	before, after := fieldsOf(q), queueFields(t, wanted.Durable, wanted.AutoDelete, wanted.Arguments)
+	before, after := declarationFields(q), queueFields(t, wanted.Durable, wanted.AutoDelete, wanted.Arguments)
 	differing := differingFields(before, after)
 	if len(differing) == 0 && !q.Exclusive {
 		return

@@ -31,7 +31,7 @@ var knownKeys = map[string][]string{
 	admin.SectionGlobals:          {"name", "value"},
 	admin.SectionPolicies:         {"vhost", "name", "pattern", "apply-to", "priority", "definition"},
 	admin.SectionExchanges:        {"vhost", "name", "type", "durable", "auto_delete", "internal", "arguments"},
-	admin.SectionQueues:           {"vhost", "name", "type", "durable", "auto_delete", "arguments"},
+	admin.SectionQueues:           {"vhost", "name", "type", "durable", "auto_delete", "arguments", "protected_from_deletion"},
 	admin.SectionBindings:         {"vhost", "source", "destination", "destination_type", "routing_key", "arguments"},
 }
 

@@ -133,7 +133,7 @@ func (p *planner) reportUnknownSections() {
 // queues, exchanges and bindings that exist.
 func (p *planner) planImport(trial *state.Trial, entries []entry, existing map[object]any) []state.Command {
 	var definitions, last []admin.Definition
-	var userLimits []state.Command
+	var further []state.Command
 	for _, e := range entries {
 		user, isUser := existing[e.object].(userRecord)
 		switch {
@@ -141,9 +141,10 @@ func (p *planner) planImport(trial *state.Trial, entries []entry, existing map[o
 			completed, clearing := p.completeUser(e, user)
 			definitions = append(definitions, completed)
 			if clearing != nil {
-				userLimits = append(userLimits, clearing)
+				further = append(further, clearing)
 			}
 		case existing[e.object] != nil && isReadableTopology(e):
+			further = append(further, p.missingProtection(e, existing[e.object])...)
 		case e.object.kind == kindBinding && p.refuseMissingEnd(e.object, existing):
 		case e.object.kind == kindLimits && existing[object{vhost: e.object.vhost, kind: kindVHost, name: e.object.vhost}] == nil:
 			// An exported virtual host may have more queues than its limit allows, if the limit was set after them.
@@ -161,7 +162,7 @@ func (p *planner) planImport(trial *state.Trial, entries []entry, existing map[o
 		return l.Outcome == admin.ImportChanged && l.Remedy == ""
 	})...)
 	p.Report.OmittedLines += result.Report.OmittedLines
-	commands := append(result.Commands, userLimits...)
+	commands := append(result.Commands, further...)
 	for _, command := range commands {
 		_, _ = trial.Do(command) // check.File has tried the commands on the same state
 	}

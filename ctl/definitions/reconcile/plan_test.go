@@ -156,7 +156,7 @@ func TestMistakesInAFile(t *testing.T) {
 		}
 	}
 	wantLines(t, c.plan(inV(`"queues":[{"name":"q","argument":{}}]`, `"tags":["a"],"extra":[{}]`), Options{}),
-		"ignored: queue 'q' in vhost 'v': its key 'argument' has no effect (the keys are vhost, name, type, durable, auto_delete, arguments)",
+		"ignored: queue 'q' in vhost 'v': its key 'argument' has no effect (the keys are vhost, name, type, durable, auto_delete, arguments, protected_from_deletion)",
 		"ignored: section 'extra': a file of definitions has no such section (correct its name, or remove it)")
 	wantLines(t, c.plan(inV(`"queues":[{"name":"q","durable":true},{"durable": true,"name":"q"}]`), Options{}))
 	if _, err := Read([]byte("{\"queues\":[],\n\"queues\":[]}"), ""); err == nil || !strings.Contains(err.Error(), `"queues" twice in one object, at line 2`) {

@@ -111,6 +111,21 @@ func TestProtectedQueueIsNotPruned(t *testing.T) {
 	}
 }
 
+func TestProtectionOfAQueueIsExportedAndApplied(t *testing.T) {
+	c := newCluster(t)
+	c.apply(queues("q"), pruning)
+	protected := inV(`"queues":[{"name":"q","protected_from_deletion":true}]`)
+	if p := c.apply(protected, pruning); p.Report.Changed != 1 || !strings.Contains(printed(p), "protected_from_deletion false>true") {
+		t.Errorf("the plan says:\n%s", printed(p))
+	}
+	wantLines(t, c.apply(protected, pruning))
+	wantLines(t, c.apply(queues("q"), pruning))
+	if exported := c.export(); !strings.Contains(exported, "protected_from_deletion") {
+		t.Errorf("the export lacks the protection:\n%s", exported)
+	}
+	checkExport(t, c)
+}
+
 func TestAutoDeleteExchangeOutlivesItsLastBinding(t *testing.T) {
 	const (
 		exchange = `"exchanges":[{"name":"x","type":"fanout","auto_delete":true}],"queues":[{"name":"q"}]`

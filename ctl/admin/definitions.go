@@ -78,6 +78,9 @@ type ImportReport struct {
 	OmittedLines int          `msgpack:"more" json:"more"`
 	// Effects are those on the objects that exist. Nodes before 0.9 do not work them out.
 	Effects []info.Effect `msgpack:"effects" json:"effects,omitempty"`
+	// Changes and OmittedChanges are as in an ApplyReport. Only the dry run of a file has them, and not on nodes before 0.9.
+	Changes        []ApplyChange `msgpack:"changes,omitempty" json:"changes,omitempty"`
+	OmittedChanges int           `msgpack:"omitted_changes,omitempty" json:"omitted_changes,omitempty"`
 }
 
 // MaxImportLines is the most lines that a report has.

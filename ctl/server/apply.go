@@ -223,19 +223,24 @@ func queueRefusal(vhost, name, reason string) admin.ImportLine {
 
 // hideSecrets removes the passwords and tokens from the values and reasons of a report, which usually ends up in the log of a CI job.
 func hideSecrets(r admin.ApplyReport) admin.ApplyReport {
+	hideSecretValues(r.Changes)
+	for i, l := range r.Lines {
+		r.Lines[i].Reason = redact.Text(l.Reason)
+	}
+	return r
+}
+
+// hideSecretValues removes the passwords and tokens from the fields of changes, in place.
+func hideSecretValues(changes []admin.ApplyChange) {
 	hide := func(name, value string) string {
 		if value != "" && redact.IsSecret(name) {
 			return `"` + redact.Hidden + `"`
 		}
 		return redact.JSON(value)
 	}
-	for _, change := range r.Changes {
+	for _, change := range changes {
 		for i, f := range change.Fields {
 			change.Fields[i].Before, change.Fields[i].After = hide(f.Name, f.Before), hide(f.Name, f.After)
 		}
 	}
-	for i, l := range r.Lines {
-		r.Lines[i].Reason = redact.Text(l.Reason)
-	}
-	return r
 }

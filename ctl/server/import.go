@@ -11,6 +11,7 @@ import (
 	"warren/ctl/definitions/check"
 	"warren/ctl/definitions/configured"
 	"warren/ctl/definitions/export"
+	"warren/ctl/definitions/reconcile"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/cluster/proposer"
@@ -97,6 +98,10 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 		}
 		effects, proceed, err := a.reviewImport(ctx, r.Commands, dryRun, o)
 		r.Report.Effects = effects
+		if dryRun && !o.Adopted {
+			r.Report.Changes, r.Report.OmittedChanges = reconcile.DescribeImport(now, r.Commands)
+			hideSecretValues(r.Report.Changes)
+		}
 		if proceed {
 			err = a.proposeAtomically(ctx, append(r.Commands, more...))
 			a.report(ctx, a.n.Now(), "import definitions", effects, err)

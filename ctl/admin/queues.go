@@ -158,6 +158,8 @@ type RingInfo struct {
 	Exclusive bool `msgpack:"exclusive,omitempty" json:"-"`
 	// Ineffective has a sentence for each argument, policy key and policy that has no effect on the queue.
 	Ineffective []string `msgpack:"ineffective" json:"-"`
+	// Overruled names the arguments over which a policy wins, and the keys of policies over which an argument wins.
+	Overruled []string `msgpack:"overruled,omitempty" json:"overruled,omitempty"`
 	// Declarations has sentences about the queue's former declarations (those from before alter_queue, which it still accepts), and about
 	// the clients whose declarations it refuses.
 	Declarations []string `msgpack:"declarations" json:"-"`

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"slices"
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
@@ -27,8 +28,18 @@ func (a replicaAdmin) addGroups(ctx context.Context, ring *admin.RingInfo, q *st
 	if err != nil {
 		return
 	}
-	if g := report.LongestBlocked; g != nil && g.Blocker != nil && g.Blocker.ConsumerTag != "" {
-		g.Blocker.Connection = a.consumingClients(ctx, q.Vhost)[g.Blocker.Channel].Name
+	groups := report.Longest
+	if report.LongestBlocked != nil {
+		groups = append(slices.Clone(groups), *report.LongestBlocked)
+	}
+	isHeld := func(g info.Group) bool { return g.Blocker != nil && g.Blocker.ConsumerTag != "" }
+	if slices.ContainsFunc(groups, isHeld) {
+		clients := a.consumingClients(ctx, q.Vhost)
+		for _, g := range groups {
+			if isHeld(g) {
+				g.Blocker.Connection = clients[g.Blocker.Channel].Name
+			}
+		}
 	}
 	ring.Keys = &report
 }

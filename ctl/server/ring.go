@@ -54,6 +54,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.ObjectName) (admin.RingI
 		ring.Ineffective = append(ring.Ineffective, fmt.Sprintf("Its setting '%s' has no effect: %s.", note.Argument, note.Reason))
 	}
 	ring.Ineffective = append(ring.Ineffective, a.policiesPassedOver(q)...)
+	ring.Overruled = harm.Overruled(q)
 	ring.Outage = why.OutageOf(q, knowledge)
 	for _, p := range q.LastSynchronised {
 		ring.Recoverers = append(ring.Recoverers, p.Node)

@@ -1,6 +1,7 @@
 package harm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -113,11 +114,32 @@ func (c *comparison) withoutEffect(q *queueChange) (notes []string) {
 	for _, n := range append(declare.Ineffective(args), declare.SettingsWithoutEffect(q.after)...) {
 		notes = append(notes, fmt.Sprintf("%s has no effect: %s", n.Argument, n.Reason))
 	}
+	overruled := Overruled(q.after)
 	for _, s := range effectiveSettings(q.after, c.nodes) {
-		value, given := args["x-"+s.name]
-		if _, byPolicy := q.after.Effective.Raw(s.name); given && byPolicy && s.value != "" && s.value != fmt.Sprint(value) {
+		if slices.Contains(overruled, "x-"+s.name) {
 			notes = append(notes, fmt.Sprintf("a policy's %s %s wins over the argument x-%[1]s", s.name, s.value))
 		}
 	}
 	return notes
+}
+
+// Overruled looks at the settings that a queue has both from an argument and from a policy, with different values. It returns the name of
+// the argument or of the policy's key that does not apply, such as "x-max-length" or "max-length".
+func Overruled(q *state.Queue) (keys []string) {
+	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
+	for _, s := range effectiveSettings(q, nil) {
+		argument, given := args["x-"+s.name]
+		ofPolicy, byPolicy := q.Effective.Raw(s.name)
+		if text, isText := q.Effective.String(s.name); isText {
+			ofPolicy = cmp.Or(text, `""`)
+		}
+		switch {
+		case !given || !byPolicy || s.value == "":
+		case s.value != cmp.Or(fmt.Sprint(argument), `""`):
+			keys = append(keys, "x-"+s.name)
+		case s.value != ofPolicy:
+			keys = append(keys, s.name)
+		}
+	}
+	return keys
 }

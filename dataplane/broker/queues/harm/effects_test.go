@@ -326,6 +326,17 @@ func TestAlterations(t *testing.T) {
 	})
 }
 
+func TestOverruledNamesTheLoserOfEachConflict(t *testing.T) {
+	_, s := scenario{given: steps(
+		policyFor("p", "q", 0, `"max-length":10,"message-ttl":2,"expires":9,"dead-letter-exchange":"x","max-length-bytes":3`),
+		queueWith("q", door.Table{"x-max-length": int64(500), "x-message-ttl": int64(1), "x-expires": int64(9), "x-dead-letter-exchange": ""}),
+	)}.states(t)
+	q, _ := s.Queue("/", "q")
+	if got, want := Overruled(q), []string{"message-ttl", "x-max-length", "dead-letter-exchange"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 func TestSettingsAreTheEffectiveOnes(t *testing.T) {
 	before, after := scenario{
 		given:  steps(policyFor("p", "^", 0, `"max-length":10`), queueWith("q", nil)),

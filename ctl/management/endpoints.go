@@ -39,6 +39,7 @@ func clusterEndpoints() []endpoint {
 		{"nodes/{node}/revive", []method{post(admins, "take it out of maintenance", (*request).revive)}},
 		{"freshness", []method{get(user, "how current this node's knowledge of the cluster is", (*request).getFreshness)}},
 		{"findings", []method{get(user, "what is wrong or risky, as `warren doctor` lists it", (*request).listFindings)}},
+		{"what-if/change", []method{post(user, "the [effects](rules/changes.md#over-http) of the request that the body describes", (*request).tryChange)}},
 		{"what-if/stop/{node}", []method{get(monitor, "what would become of the cluster and its queues if it stopped (or `reason`: failure, lost-disk, removal)", (*request).whatIfStop)}},
 		{"what-if/zone/{zone}", []method{get(monitor, "what would become of queues if all nodes of the zone failed", (*request).whatIfZone)}},
 		{"feature-flags", []method{get(user, "feature flags", (*request).listFeatureFlags)}},

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
@@ -379,12 +380,14 @@ func (r *request) purgeQueue() (any, error) {
 		return nil, err
 	}
 	var report purged
+	began := time.Now()
 	err := r.change("purge_queue", func(ch *amqpclient.Channel) (err error) {
 		report.Messages, err = ch.QueuePurge(r.path["name"])
 		return err
 	})
-	if r.wantsReport() {
-		return report, err
+	if err != nil || !r.wantsReport() {
+		return done, err
 	}
-	return done, err
+	report.Kept = r.keptOfPurge(began, report.Messages)
+	return report, nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // With ?warren_report=true, a purge, a drain, a revival or a rebalancing responds with how many messages it has removed or how many queue
@@ -17,9 +18,34 @@ const reportWait = 10 * time.Second
 // wantsReport reports whether the client asks what its request has done, where RabbitMQ's API answers with a bare 204.
 func (r *request) wantsReport() bool { return r.queryIsTrue("warren_report") }
 
-// purged is the report of a purge.
+// purged is the report of a purge. Kept is nil if none of the messages can be replayed.
 type purged struct {
-	Messages uint32 `json:"messages"`
+	Messages uint32        `json:"messages"`
+	Kept     *keptMessages `json:"kept,omitempty"`
+}
+
+// keptMessages has the times that select the messages of one purge for a replay. Partly is set if the disks have no room for all.
+type keptMessages struct {
+	Since  time.Time `json:"since"`
+	Until  time.Time `json:"until"`
+	Partly bool      `json:"partly,omitempty"`
+}
+
+// purgeMargin is added to the duration of a purge, whose start is only estimated if a node does not answer.
+const purgeMargin = 500 * time.Millisecond
+
+// keptOfPurge says what is kept of the purge of the path's queue that has just ended. The purge has succeeded, so a failure here only costs
+// this part of the report.
+func (r *request) keptOfPurge(began time.Time, messages uint32) *keptMessages {
+	took := time.Since(began)
+	kept, _ := admin.DescribeKept.Ask(r.Context(), r.node(), admin.RecentRemoval{
+		VHost: r.path["vhost"], Queue: r.path["name"], Cause: backingqueue.Purged, Age: took, Messages: uint64(messages),
+	})
+	if kept.Since == 0 {
+		return nil
+	}
+	since := kept.Since.Time().UTC()
+	return &keptMessages{Since: since, Until: since.Add(took + purgeMargin).Truncate(time.Millisecond), Partly: kept.Partly}
 }
 
 // mastersMoved is the report of an operation that moves masters. Unless it is Finished, the operation continues after the response.

@@ -23,7 +23,7 @@ func TestConsoleAltersAQueue(t *testing.T) {
 	b.sees("would drop up to 4 messages of queue 'jobs'")
 	b.fill(map[string]string{"x-max-length": "50", "x-message-ttl": ""})
 	b.sees("rabbitmqctl alter_queue --set x-max-length=50 --unset x-message-ttl jobs", "keep the time to live")
-	b.click("Alter it")
+	b.submit("Alter it")
 	b.sees("The queue is altered")
 	harness.HasAll(t, c.Ctl(1, "list_queues", "messages", "arguments"), `9	[{"own","kept"},{"x-max-length",50}]`)
 

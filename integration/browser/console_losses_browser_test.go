@@ -39,12 +39,11 @@ func (b *browser) accept(text string) {
 		[...document.querySelectorAll('dialog .losses label')].find((label) => label.innerText.includes(`+quoted(text)+`)))`)
 }
 
-// submitAccepting submits a dialog that the node refuses at first, accepts the losses whose labels have the texts, and submits it again.
+// submitAccepting submits a dialog unless it asks for consent already, accepts the losses whose labels have the texts, and submits it again.
 func (b *browser) submitAccepting(action string, losses ...string) {
 	b.t.Helper()
-	b.click(action)
 	b.wait("the dialog asks for consent", `(box => {
-		if (!box.querySelector('.losses') && box.querySelector('[data-must-be-seen]')) box.querySelector('[type=submit]:enabled')?.click();
+		if (!box.querySelector('.losses')) box.querySelector('[type=submit]:enabled')?.click();
 		return !!box.querySelector('.losses');
 	})(document.querySelector('dialog'))`)
 	for _, text := range losses {

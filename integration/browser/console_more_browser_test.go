@@ -125,7 +125,7 @@ func consoleChangesTopology(t *testing.T, c *cluster.Cluster, b *browser) {
 	var field struct{ Result struct{ ObjectID string } }
 	b.call("Runtime.evaluate", map[string]any{"expression": `document.querySelector('[type=file]')`}, &field)
 	b.call("DOM.setFileInputFiles", map[string]any{"objectId": field.Result.ObjectID, "files": []string{file}}, nil)
-	b.sees("2 to be created")
+	b.sees("2 to add", "+ exchange news")
 	b.click("Import")
 	b.sees("The definitions are imported")
 	becomes(t, c, "exchanges/%2F/news/bindings/source", "thumbnails", false)

@@ -142,6 +142,9 @@ export const put = (where, body, options) => ask('PUT', where, { body, ...option
 export const post = (where, body, options) => ask('POST', where, { body, ...options });
 export const remove = (where, options) => ask('DELETE', where, options);
 
+// whatIf asks for the effects of a request, and changes nothing. A dialog's preview can return its answer.
+export const whatIf = (method, where, body) => post('what-if/change', { method, path: where, body });
+
 // create and change are PUTs that the node refuses if the object exists already, or no longer. A plain PUT would replace it, or bring it back.
 export const create = (where, body, options) => put(where, body, { ...options, headers: { 'If-None-Match': '*' } });
 export const change = (where, body, options) => put(where, body, { ...options, headers: { 'If-Match': '*' } });

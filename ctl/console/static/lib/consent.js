@@ -1,8 +1,9 @@
 // The node refuses a change that would lose something until the request accepts that loss. This module asks the user for that consent.
 
 import { h } from './dom.js';
+import { notice } from './parts.js';
 
-/** @typedef {{kind: string, loss: boolean, text: string, remedy?: string, accept?: string}} Effect what a change would do, as the node reports it */
+/** @typedef {{kind: string, loss: boolean, vhost: string, text: string, remedy?: string, accept?: string}} Effect what a change would do, as the node reports it */
 
 /** @type {Record<string, string>} */
 const labels = {
@@ -17,66 +18,60 @@ const labels = {
 const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}.`;
 
 /** Words an effect and its remedy. @param {Effect} effect */
-export const described = ({ text, remedy }) => [text, remedy].filter((part) => part !== undefined).map(sentence).join(' ');
+const described = ({ text, remedy }) => [text, remedy].filter((part) => part !== undefined).map(sentence).join(' ');
 
-/** Returns the value that accepts one kind of loss for one object. @type {(kind: string, name: string) => string} */
-export const acceptance = (kind, name) => `${kind}:${encodeURIComponent(name)}`;
+/** Shows effects that the user is not asked about. @param {Effect[]} effects */
+export const effectNotices = (effects) => effects.map((effect) => notice('warn', effect.loss ? h('strong', {}, described(effect)) : described(effect)));
 
-/** Consent holds the losses for which the node has refused a request, and the kinds that the user has accepted since. */
+/** A loss stays the same while only its numbers change. @param {Effect} loss */
+const identityOf = ({ vhost, accept, text }) => JSON.stringify([vhost, accept, text.replace(/\d[\d,]* (message|consumer)s?/g, '$1')]);
+
+/** Consent holds the losses that a change would cause, and those that the user has accepted. */
 export class Consent {
-  /** @type {Effect[]} */
-  #losses = [];
+  /** @type {Map<string, Effect>} by their identities */
+  #losses = new Map();
   /** @type {Set<string>} */
   #ticked = new Set();
 
-  /** Takes the effects of a refusal. A kind stays ticked only if it concerns the same objects as before. @param {Effect[]} effects */
+  /** Takes the effects of the change. A loss that was ticked before stays ticked. @param {Effect[]} effects */
   ask(effects) {
-    const accepted = this.#acceptances();
-    this.#losses = effects.filter((effect) => effect.loss);
-    for (const kind of this.#ticked) {
-      if (this.#of(kind).some((loss) => !accepted.includes(loss.accept))) this.#ticked.delete(kind);
-    }
+    this.#losses = new Map(effects.filter((effect) => effect.loss).map((loss) => [identityOf(loss), loss]));
+    this.#ticked = new Set([...this.#ticked].filter((identity) => this.#losses.has(identity)));
   }
 
   /** Forgets the losses and the consent, which were about other values of the form. */
   withdraw() {
-    this.#losses = [];
-    this.#ticked.clear();
+    this.ask([]);
+  }
+
+  get isAsked() {
+    return this.#losses.size > 0;
   }
 
   get isMissing() {
-    return this.#losses.some((loss) => !this.#ticked.has(loss.kind));
+    return this.#ticked.size < this.#losses.size;
   }
 
   /** The value of the header Warren-Accept, and of the option --accept. */
   get accepted() {
-    return [...new Set(this.#acceptances())].join(',');
+    return [...new Set([...this.#losses].filter(([identity]) => this.#ticked.has(identity)).map(([, loss]) => loss.accept))].join(',');
   }
 
-  /** Draws one checkbox for each kind of loss. The checkboxes have no names, so they are not among the form's values. @param {() => void} changed */
+  /** Draws a checkbox for each loss. The checkboxes have no names, so they are not among the form's values. @param {() => void} changed */
   draw(changed) {
-    /** @param {string} kind */
-    const checkbox = (kind) => {
+    /** @param {[string, Effect]} entry */
+    const checkbox = ([identity, loss]) => {
       const oninput = (/** @type {Event & {target: HTMLInputElement}} */ event) => {
         event.stopPropagation(); // the form would take this for a change of its values
-        if (event.target.checked) this.#ticked.add(kind);
-        else this.#ticked.delete(kind);
+        if (event.target.checked) this.#ticked.add(identity);
+        else this.#ticked.delete(identity);
         changed();
       };
-      return h('label', { key: kind, class: 'check' }, h('input', { type: 'checkbox', checked: this.#ticked.has(kind), oninput }),
-        h('span', {}, h('strong', {}, labels[kind] ?? `Accept ${kind}`), this.#of(kind).map((loss) => h('span', { class: 'block' }, described(loss)))));
+      return h('label', { key: identity, class: 'check' }, h('input', { type: 'checkbox', checked: this.#ticked.has(identity), oninput }),
+        h('span', {}, h('strong', {}, labels[loss.kind] ?? `Accept ${loss.kind}`), h('span', { class: 'block' }, described(loss))));
     };
-    const kinds = [...new Set(this.#losses.map((loss) => loss.kind))];
-    return kinds.length > 0 && h('div', { key: 'losses', class: 'losses', role: 'group', 'aria-labelledby': 'losses-title', tabindex: -1 },
-      h('p', { id: 'losses-title', role: 'alert' }, 'Nothing has changed yet. To go on, accept each loss.'), kinds.map(checkbox));
-  }
-
-  /** @param {string} kind */
-  #of(kind) {
-    return this.#losses.filter((loss) => loss.kind === kind);
-  }
-
-  #acceptances() {
-    return this.#losses.filter((loss) => this.#ticked.has(loss.kind)).map((loss) => loss.accept);
+    const title = `Nothing has changed yet. To go on, accept ${this.#losses.size > 1 ? `each of these ${this.#losses.size} losses` : 'this loss'}.`;
+    return this.isAsked && h('div', { key: 'losses', class: 'losses', role: 'group', 'aria-labelledby': 'losses-title', tabindex: -1 },
+      h('p', { id: 'losses-title', role: 'alert' }, title), [...this.#losses].map(checkbox));
   }
 }

@@ -1,13 +1,12 @@
 // The dialogs that alter a queue in place, and that end its former declarations.
 
 import * as api from '../lib/api.js';
-import { described } from '../lib/consent.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { placed, plural } from '../lib/format.js';
 import { asText, parse } from '../lib/json.js';
 import { button, notice, shell, table } from '../lib/parts.js';
-import { keyFields, readKeys, withoutFields } from './keys.js';
+import { keyFields, missingExchanges, readKeys, withoutFields } from './keys.js';
 
 /**
  * @typedef {Record<string, any>} Queue
@@ -37,7 +36,7 @@ const argumentsOf = (q) => Object.fromEntries(Object.entries(q.arguments ?? {}).
 function alter(page, q, at) {
   const others = withoutFields('queue', argumentsOf(q));
   dialog({
-    title: `Alter ${placed(q.name, q.vhost)}`, action: 'Alter it', done: (/** @type {Plan} */ plan) => (plan.changes ? 'The queue is altered' : 'Nothing has changed'),
+    title: `Alter ${placed(q.name, q.vhost)}`, action: 'Alter it', done: outcomeOf,
     text: 'The queue keeps its messages, bindings and consumers. Clients may then declare it in the former or the new way.',
     fields: () => h('div', { class: 'fields' },
       q.type !== 'stream' && field('Type', 'type', { value: q.type, options: [['classic', 'classic'], ['quorum', 'quorum']] }),
@@ -46,7 +45,9 @@ function alter(page, q, at) {
       field('Other arguments, as JSON', 'arguments', { text: true, whole: true, value: Object.keys(others).length > 0 ? JSON.stringify(others) : '' })),
     preview: async (values) => {
       const change = changeOf(q, values);
-      return asksForChange(change) ? planView(await api.post(at + '/alter', { ...change, dry_run: true })) : null;
+      if (!asksForChange(change)) return null;
+      const { effects, content } = planView(await api.post(at + '/alter', { ...change, dry_run: true }));
+      return { effects, content: [content, await missingExchanges(q.vhost, change.set ?? {}, effects)] };
     },
     commandOf: (values, accepted) => {
       try {
@@ -60,9 +61,26 @@ function alter(page, q, at) {
       if (!asksForChange(change)) return { changes: false };
       const plan = await api.post(at + '/alter', change, consent);
       page.refresh();
-      return plan;
+      const { overruled } = await api.get(at + '/ring?columns=overruled').catch(() => ({})); // the queue is altered all the same
+      return { ...plan, keptByPolicy: keptByPolicy(q, change, plan, overruled ?? []) };
     },
   });
+}
+
+/**
+ * Returns the settings that a policy decides, although the change has set or removed their arguments.
+ * @type {(q: Queue, change: Change, plan: Plan, overruled: string[]) => Setting[]}
+ */
+const keptByPolicy = (q, { set = {}, unset = [] }, plan, overruled) => plan.settings.filter(({ name, after }) => {
+  const argument = `x-${name}`;
+  return (Object.hasOwn(set, argument) && overruled.includes(argument)) || (unset.includes(argument) && after && name in q.effective_policy_definition);
+});
+
+/** @param {Plan & {keptByPolicy: Setting[]}} plan */
+function outcomeOf({ changes, keptByPolicy: kept }) {
+  if (!changes) return 'Nothing has changed';
+  if (kept.length === 0) return 'The queue is altered';
+  return `The arguments are saved, but a policy sets ${kept.map((s) => `${s.name} to ${s.after}`).join(' and ')}`;
 }
 
 /**
@@ -122,16 +140,17 @@ function commandOf(q, { set = {}, unset = [], type, ...flags }, accepted) {
   return ['rabbitmqctl', 'alter_queue', ...options, ...(q.name.startsWith('-') ? ['--'] : []), q.name].map(shell).join(' ');
 }
 
-/** Shows the settings that change, the refusals, the effects and the warnings. @param {Plan} plan */
+/** Returns the preview of a plan: the settings that change, the refusals, the warnings and the effects. @param {Plan} plan */
 function planView({ settings, refusals, warnings, effects }) {
   const changed = settings.filter((s) => s.before !== s.after);
   /** @type {{head: string, cell: (s: Setting) => string}[]} */
   const columns = [
     { head: 'Effective setting', cell: (s) => s.name }, { head: 'Before', cell: (s) => s.before || 'not set' }, { head: 'After', cell: (s) => s.after || 'not set' },
   ];
-  return h('div', {},
+  const content = [
     changed.length > 0 && table(columns, changed),
     refusals.map((text) => notice('bad', `Refused: ${text}.`)),
-    effects?.map((effect) => notice('warn', described(effect))),
-    warnings.map((text) => notice('warn', `Note: ${text}.`)));
+    warnings.map((text) => notice('warn', `Note: ${text}.`)),
+  ];
+  return { effects: effects ?? [], content };
 }

@@ -11,7 +11,7 @@ import { readObject } from './queues.js';
 const exchangeLink = (vhost, name) => link(to(['exchanges', vhost, name || 'amq.default']), name || '(default)');
 const endLink = (b) => (b.destination_type === 'queue' ? link(to(['queues', b.vhost, b.destination]), b.destination) : exchangeLink(b.vhost, b.destination));
 
-const pathOf = (b) => api.path`bindings/${b.vhost}/e/${b.source}/${b.destination_type === 'queue' ? 'q' : 'e'}/${b.destination}`;
+const pathOf = (b) => api.path`bindings/${b.vhost}/e/${b.source}/${b.destination_type === 'queue' ? 'q' : 'e'}/${b.destination}/${b.properties_key}`;
 
 const argumentsOf = (b) => Object.keys(b.arguments).length > 0 && h('code', {}, JSON.stringify(b.arguments));
 const argumentLines = (b) => Object.entries(b.arguments).map(([name, value]) => h('div', {}, h('code', {}, `${name}: ${JSON.stringify(value)}`)));
@@ -19,7 +19,8 @@ const argumentLines = (b) => Object.entries(b.arguments).map(([name, value]) => 
 const unbind = (b, done) => dialog({
   title: 'Remove this binding?', action: 'Remove', danger: true, done: 'The binding is removed',
   text: [`${b.source} no longer routes messages with the key “${b.routing_key}”`, argumentsOf(b) && [' and the arguments ', argumentsOf(b)], ` to ${placed(b.destination, b.vhost)}.`],
-  run: async (_, consent) => { await api.remove(pathOf(b) + api.path`/${b.properties_key}`, consent); done(); },
+  preview: async () => api.whatIf('DELETE', pathOf(b)),
+  run: async (_, consent) => { await api.remove(pathOf(b), consent); done(); },
 });
 
 const columns = (end, changed) => [

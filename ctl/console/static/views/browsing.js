@@ -7,7 +7,7 @@ import { conditionsIn } from './finding.js';
 /** @typedef {[name: string, value: string]} Condition */
 
 export const pageSize = 10;
-const mostSummed = 100000;
+export const mostSummed = 100000;
 const pace = 1000; // ms between two looks at running tasks
 
 /** @returns {null} */
@@ -16,13 +16,16 @@ const nothing = () => null;
 export class Browsing {
   /** All of them must hold. @type {Condition[]} */
   conditions = [];
-  /** The position after which each page up to the present one begins. */
+  /** Where each page up to the present one begins: after a position, or at the token of a search through removed messages. @type {any[]} */
   pages = [0];
-  /** @type {{messages: any[], after?: number, before?: number, examined?: number, more_as_text?: number} | null} */
+  /** @type {{messages: any[], after?: number, before?: number, continue?: string, examined?: number, more_as_text?: number, caveats?: object} | null} */
   found = null;
   /** @type {{groups: any[], messages: number, after?: number} | null} */
   summary = null;
-  /** How many messages match. With `after`, more may. @type {{messages: number, after?: number} | null} */
+  /**
+   * How many messages match. With `after` or `continue`, more may.
+   * @type {{messages: number, after?: number, continue?: string, groups?: any[], caveats?: object} | null}
+   */
   matches = null;
   /** @type {Set<string>} */
   chosen = new Set();
@@ -82,12 +85,12 @@ export class Browsing {
   get narrowed() { return this.conditions.length > 0; }
 
   /** The conditions as the API takes them. */
-  get #select() {
+  get select() {
     return Object.fromEntries(this.conditions.map(([name]) => [name, this.conditions.filter(([other]) => other === name).map(([, value]) => value)]));
   }
 
   /** The selection that a button means: what is ticked, or else what matches and was there at the last look. */
-  get meant() { return this.chosen.size > 0 ? { id: [...this.chosen] } : { ...this.#select, before: this.found?.before }; }
+  get meant() { return this.chosen.size > 0 ? { id: [...this.chosen] } : { ...this.select, before: this.found?.before }; }
 
   /** Puts a search into the address, so that it outlasts a reload. @param {Condition[]} conditions */
   search(conditions) {
@@ -96,7 +99,29 @@ export class Browsing {
     this.view.paint();
   }
 
-  /** @param {number[]} pages */
+  // The following methods are what differs for removed messages.
+
+  /** @param {{verb: string}} task */
+  watches(task) { return task.verb !== 'replay'; }
+
+  /** @type {(from: any) => Promise<any>} */
+  fetchPage(from) { return api.post(this.at + '/messages/list', { select: { ...this.select, limit: pageSize, after: from || undefined } }); }
+
+  async fetchMatches() { return this.narrowed ? api.post(this.at + '/messages/count', { select: this.select }) : null; }
+
+  async fetchSummary() {
+    if (!this.summary && !this.found?.messages.some((m) => m.source)) return null;
+    return api.post(this.at + '/messages/count', { by: ['reason', 'source'], select: { limit: mostSummed } });
+  }
+
+  /** Returns a listed message with all of its body, or undefined if the message is gone. @type {(m: any) => Promise<any>} */
+  async fetchWhole(m) {
+    const select = { limit: 1, ...(m.id ? { id: m.id } : { after: m.position - 1 || undefined }) };
+    const [whole] = (await api.post(this.at + '/messages/list', { select, truncate: m.payload_bytes })).messages;
+    return m.id || whole?.position === m.position ? whole : undefined;
+  }
+
+  /** @param {any[]} pages */
   async look(pages) {
     const look = ++this.#looks;
     this.busy = true;
@@ -108,13 +133,12 @@ export class Browsing {
   }
 
   /**
-   * @param {number[]} pages
+   * @param {any[]} pages
    * @returns {Promise<{ found: Browsing['found'], failure: string }>}
    */
   async #list(pages) {
     try {
-      const select = { ...this.#select, limit: pageSize, after: pages.at(-1) || undefined };
-      return { found: await api.post(this.at + '/messages/list', { select }), failure: '' };
+      return { found: await this.fetchPage(pages.at(-1)), failure: '' };
     } catch (/** @type {any} */ error) {
       return { found: null, failure: error.message.replace(/^select: \w+: /, 'A condition is not valid: ') };
     }
@@ -123,17 +147,15 @@ export class Browsing {
   async #count() {
     const count = ++this.#counts;
     this.matches = null;
-    if (!this.narrowed) return;
-    const matches = await api.post(this.at + '/messages/count', { select: this.#select }).catch(nothing);
-    if (count !== this.#counts) return;
+    const matches = await this.fetchMatches().catch(nothing);
+    if (count !== this.#counts || !matches) return;
     this.matches = matches;
     this.view.paint();
   }
 
   async renew() {
     await Promise.all([this.look(this.pages), this.#count()]);
-    if (!this.summary && !this.found?.messages.some((m) => m.source)) return;
-    this.summary = await api.post(this.at + '/messages/count', { by: ['reason', 'source'], select: { limit: mostSummed } }).catch(nothing);
+    this.summary = await this.fetchSummary().catch(nothing);
     this.view.paint();
   }
 
@@ -141,6 +163,7 @@ export class Browsing {
   began(task) {
     this.tasks = [...this.tasks.filter((t) => t.state === 'running' && t.id !== task.id), task];
     this.restart();
+    this.view.paint();
     this.view.refresh();
     if (task.state === 'running') this.watch();
   }
@@ -158,7 +181,7 @@ export class Browsing {
       if (all) {
         const lost = (/** @type {any} */ t) => (t.state === 'running' && asked.has(t.id) ? { ...t, state: 'lost' } : t);
         const known = this.tasks.map((t) => all.find(({ id }) => id === t.id) ?? lost(t));
-        this.tasks = [...known, ...all.filter((t) => t.state === 'running' && !known.includes(t))];
+        this.tasks = [...known, ...all.filter((t) => t.state === 'running' && this.watches(t) && !known.includes(t))];
       }
       if (running() < before) this.renew();
       this.view.paint();

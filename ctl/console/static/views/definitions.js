@@ -1,21 +1,22 @@
 // Definitions down and up.
 
 import * as api from '../lib/api.js';
-import { described } from '../lib/consent.js';
+import { effectNotices } from '../lib/consent.js';
 import { check, dialog, tell } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { download } from '../lib/download.js';
-import { bytes, plural } from '../lib/format.js';
+import { bytes, count, plural } from '../lib/format.js';
 import { button, command, head, inside, notice, panel } from '../lib/parts.js';
 import { View } from '../lib/view.js';
+import { differences } from './differences.js';
 
 const sections = { vhosts: 'virtual host', users: 'user', permissions: 'permission', policies: 'policy', queues: 'queue', exchanges: 'exchange', bindings: 'binding' };
 const plurals = { policies: 'policies' };
 
 class Definitions extends View {
-  asks = () => ({ now: ['definitions', 60] });
+  asks = () => ({ now: ['definitions', 60], cluster: ['cluster-name', 60] });
 
-  show({ now }) {
+  show({ now, cluster }) {
     const contents = (d) => Object.entries(sections).filter(([s]) => d[s]?.length > 0).map(([s, word]) => plural(word, d[s].length, plurals[s])).join(', ');
     return [
       head('Definitions', { about: 'Everything but messages: what a new cluster needs to be like this one.' }),
@@ -26,29 +27,35 @@ class Definitions extends View {
           command('rabbitmqctl export_definitions definitions.json')))),
         panel('Import', {}, inside(h('div', { class: 'stack' },
           h('p', { class: 'second small' }, 'Files of Warren and of RabbitMQ. You see what an import does before anything changes.'),
-          h('label', { class: 'field' }, 'File', h('input', { type: 'file', accept: '.json,application/json', onchange: (e) => this.choose(e.target.files[0]) })),
-          this.file && [
-            this.file.error ? notice('bad', this.file.error) : notice('', `${this.file.name}, ${bytes(this.file.bytes.size)}`),
-            this.report && outcome(this.report),
-            this.report?.refused > 0 && check('Leave out what is refused', 'skip', { checked: this.skip, onchange: (e) => { this.skip = e.target.checked; this.paint(); } }),
-            this.report && h('div', {}, button(this.busy ? 'Importing …' : 'Import', () => this.import(), 'primary', { disabled: this.busy || (this.report.refused > 0 && !this.skip) })),
-          ])))),
+          h('label', { class: 'field' }, 'File', h('input', { type: 'file', accept: '.json,application/json', onchange: (e) => this.choose(e.target) })))))),
+      this.file && panel(this.file.name, { about: this.file.bytes && bytes(this.file.bytes.size) }, inside(h('div', { class: 'stack' },
+        this.file.error ? notice('bad', this.file.error) : !this.report && h('p', { class: 'second small' }, 'The node is checking the file …'),
+        this.report && outcome(this.report, cluster.name),
+        this.report?.refused > 0 && check('Leave out what is refused', 'skip', { checked: this.skip, onchange: (e) => { this.skip = e.target.checked; this.paint(); } }),
+        this.report && h('div', {}, button(this.busy ? 'Importing …' : 'Import', () => this.import(), 'primary', { disabled: this.busy || (this.report.refused > 0 && !this.skip) }))))),
     ];
   }
 
   // choose has the node say what an import of the file would do; nothing changes.
-  async choose(file) {
+  async choose(input) {
+    const [file] = input.files;
     if (!file) return;
+    const choice = this.choice = Symbol(file.name);
+    let [chosen, report] = [null, null];
     this.report = null;
     this.skip = false;
     try {
       // The node gets the bytes: it knows the encodings that files are saved in, and keeps large numbers as they are.
-      this.file = { name: file.name, bytes: new Blob([await file.arrayBuffer()]) };
+      const reading = file.arrayBuffer();
+      input.value = ''; // otherwise the browser reports no change when the same file is chosen again after a correction
+      this.file = chosen = { name: file.name, bytes: new Blob([await reading]) };
       this.paint();
-      this.report = await api.post('definitions?dry_run=true', this.file.bytes);
+      report = await api.post('definitions?dry_run=true&skip_unsupported=true', chosen.bytes); // skipping shows the rest beside a refusal
     } catch (error) {
-      this.file = { error: error.message === 'failed_to_parse_json' ? `${file.name} is not JSON.` : error.message };
+      chosen = { name: file.name, error: error.message === 'failed_to_parse_json' ? `${file.name} is not JSON.` : error.message };
     }
+    if (choice !== this.choice) return; // another file has been chosen meanwhile
+    [this.file, this.report] = [chosen, report];
     this.paint();
   }
 
@@ -74,17 +81,28 @@ class Definitions extends View {
 }
 customElements.define('view-definitions', Definitions);
 
-const marks = { refused: 'bad', ignored: 'warn', changed: 'ok' };
+const marks = { refused: 'bad', ignored: 'warn', changed: 'off' };
 const shown = 200;
 
-// outcome is the report of a dry run: what is refused stands first.
-function outcome(r) {
-  const numbers = [[r.created, 'to be created'], [r.changed, 'changed'], [r.unchanged, 'there already'], [r.ignored, 'ignored'], [r.refused, 'refused']];
-  const more = r.lines.length + r.more - shown;
+// outcome is the report of a dry run: what is refused or lost stands before the differences.
+function outcome(r, clusterName) {
+  const { changes = [], omitted_changes: omitted = 0 } = r;
+  const added = changes.filter((c) => c.action === 'add').length;
+  const numbers = [[added + omitted, 'to add'], [changes.length - added, 'to change'], [r.unchanged, 'there already'], [r.ignored, 'ignored'], [r.refused, 'refused']];
+  // A line without a cure only says that an object is overwritten, which the differences show in detail.
+  const lines = r.lines.filter((l) => l.outcome !== 'changed' || l.cure);
+  // The additions are the first to be left out of a long list.
+  const listed = new Set(changes.toSorted((a, b) => (a.action === 'add') - (b.action === 'add')).slice(0, shown));
+  const moreLines = lines.length + r.more - shown;
+  const moreChanges = changes.length + omitted - listed.size;
+  const newName = changes.find((c) => c.kind === 'global parameter' && c.name === 'cluster_name')?.fields[0].after;
   return [
-    h('p', { role: 'status' }, `${numbers.filter(([n]) => n > 0).map(([n, word]) => `${n} ${word}`).join(', ') || 'Nothing to do'}.`),
-    r.effects?.map((effect) => notice('warn', described(effect))),
-    r.lines.slice(0, shown).map((l) => notice(marks[l.outcome], h('strong', {}, `${l.subject}: ${l.outcome}. `), l.reason, l.cure && h('span', { class: 'second' }, ` → ${l.cure}`))),
-    more > 0 && h('p', { class: 'second small' }, `${more} more. rabbitmqctl import_definitions --dry-run lists all.`),
+    h('p', { role: 'status' }, `${numbers.filter(([n]) => n > 0).map(([n, word]) => `${count(n)} ${word}`).join(', ') || 'Nothing to do'}.`),
+    newName && JSON.parse(newName) !== clusterName && notice('warn', `The cluster would be renamed from ${clusterName} to ${JSON.parse(newName)}.`),
+    effectNotices(r.effects ?? []),
+    lines.slice(0, shown).map((l) => notice(marks[l.outcome], h('strong', {}, `${l.subject}: ${l.outcome === 'changed' ? 'note' : l.outcome}. `), l.reason, l.cure && h('span', { class: 'second' }, ` → ${l.cure}`))),
+    moreLines > 0 && h('p', { class: 'second small' }, `${count(moreLines)} more. rabbitmqctl import_definitions --dry-run lists all.`),
+    differences(changes.filter((c) => listed.has(c))),
+    moreChanges > 0 && h('p', { class: 'second small' }, `${count(moreChanges)} more differences are not shown. warren apply --dry-run lists them.`),
   ];
 }

@@ -17,19 +17,7 @@ import { View, to } from '../lib/view.js';
  */
 
 /** @param {number} seconds */
-const period = (seconds) => (seconds % 3600 === 0 ? plural('hour', seconds / 3600) : duration(seconds));
-
-// undoNote returns the part of a deletion's confirmation that says for how long the deletion can be undone. It is drawn again and again,
-// and asks isKept each time, since the queue may be replaced while the dialog is open.
-export function undoNote(isKept = () => true) {
-  /** @type {number | undefined} */
-  let seconds;
-  api.get('deleted?columns=keep_seconds').then((answer) => { seconds = answer.keep_seconds; }, () => {}); // the dialog then promises nothing
-  return () => {
-    if (!isKept() || seconds === 0) return notice('warn', 'This cannot be undone.');
-    return seconds && notice('', `This can be undone for ${period(seconds)} under “Deleted”, unless the disks get short. Transient queues and messages do not return.`);
-  };
-}
+export const period = (seconds) => (seconds % 3600 === 0 ? plural('hour', seconds / 3600) : duration(seconds));
 
 /** @param {Deletion} d */
 const isVHost = (d) => d.kind === 'vhost';
@@ -107,6 +95,7 @@ class Deleted extends View {
     dialog({
       title: `Undelete ${titleOf(d)}?`, action: 'Undelete', commandOf: (_, accepted) => commandOf(accepted ? `undelete --accept ${shell(accepted)}` : 'undelete', d),
       done: (/** @type {Undeletion} */ u) => `${u.name} is back`, text: `${described(d)} ${returns}${d.copies === 0 ? ' Messages are missing, because no complete copy is left.' : ''}`,
+      preview: async () => api.whatIf('POST', pathOf(d)),
       run: async (_, consent) => {
         this.last = { deleted: d, undeleted: await whileKept(api.post(pathOf(d), {}, consent)) };
         this.paint();

@@ -11,6 +11,7 @@ import { badge, button, empty, facts, head, inside, link, notice, panel } from '
 import { View, to } from '../lib/view.js';
 import { unroutable } from './discards.js';
 import { bindingsFrom, bindingsTo } from './bindings.js';
+import { missingExchanges } from './keys.js';
 import { publish } from './messages.js';
 import { readObject, speed } from './queues.js';
 
@@ -45,6 +46,7 @@ function declare(vhosts) {
       vhostField(vhosts), field('Type', 'type', { options: types.map((t) => [t, t]) }),
       h('div', { class: 'whole' }, check('Durable: it outlives a restart', 'durable', { checked: true })),
       field('Arguments, as JSON', 'arguments', { text: true, whole: true, placeholder: '{"alternate-exchange": "unrouted"}' })),
+    preview: async (v) => missingExchanges(v.vhost, { 'alternate-exchange': readObject(v.arguments)?.['alternate-exchange'] }),
     run: async ({ name, vhost, type, durable, arguments: args }) => {
       await api.create(api.path`exchanges/${vhost}/${name}`, { type, durable: durable === 'on', arguments: readObject(args) });
       location.hash = to(['exchanges', vhost, name]);
@@ -89,9 +91,10 @@ const keptBy = new Map([['x-delayed-message', ' So do the messages that it still
 
 const remove = (x, at, bindings) => dialog({
   title: `Delete ${placed(x.name, x.vhost)}?`, text: () => `Its ${bindings()} bindings go with it.${keptBy.get(x.type) ?? ''} Clients that publish to it fail.`, action: 'Delete', danger: true, done: `${x.name} is deleted`,
+  fields: () => notice('warn', 'The exchange and its bindings cannot be undeleted.'),
   preview: async () => {
-    const { warning } = await api.get(at + '/dependents');
-    return warning && notice('warn', warning);
+    const [tried, { warning }] = await Promise.all([api.whatIf('DELETE', at), api.get(at + '/dependents')]);
+    return { ...tried, content: tried.effects.length === 0 && warning && notice('warn', warning) }; // a route that leads nowhere is no loss
   },
   run: async (_, consent) => { await api.remove(at, consent); location.hash = '#/exchanges'; },
 });

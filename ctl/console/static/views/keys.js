@@ -1,8 +1,9 @@
 // Fields for the usual arguments of a queue, which are also the usual keys of a policy. All others are written as JSON.
 
 import * as api from '../lib/api.js';
-import { field } from '../lib/dialog.js';
+import { field, mustBeSeen } from '../lib/dialog.js';
 import { isTable, parse } from '../lib/json.js';
+import { notice } from '../lib/parts.js';
 
 /**
  * A kind of value. `write` returns the text of a field for a value, or undefined if no field can hold that value.
@@ -47,6 +48,18 @@ const confirmWhen = {
 };
 
 /** @type {Kind} */
+const groupBy = { ...text, props: { placeholder: 'header:tenant, or routing-key' } };
+
+/** @type {Kind} */
+const groupMode = { ...text, props: { options: [['', 'not set'], ['fair', 'in turn'], ['ordered', 'each key in order']] } };
+
+/** @type {Kind} */
+const keepRemoved = {
+  ...text,
+  props: { options: [['', 'not set'], ['unconsumed', 'unconsumed ones'], ['all', 'also consumed ones'], ['none', 'none']] },
+};
+
+/** @type {Kind} */
 const yes = { props: { options: [['', 'no'], ['yes', 'yes']] }, read: () => true, write: (value) => (value === true ? 'yes' : undefined) };
 
 /** @type {[key: string, label: string, kind: Kind, forms: Form[]][]} */
@@ -64,6 +77,9 @@ const keys = [
   ['ha-min-in-sync', 'Copies that a confirm needs', number, ['policy']],
   ['confirm-when', 'Confirm a message when', confirmWhen, ['policy']],
   ['alternate-exchange', 'Alternate exchange', text, ['policy']],
+  ['group-by', 'Group messages by', groupBy, ['policy']],
+  ['group-mode', 'Serve the groups', groupMode, ['policy']],
+  ['keep-removed', 'Keep removed messages', keepRemoved, ['policy', 'operator']],
 ];
 
 /** @param {Form} form */
@@ -97,4 +113,24 @@ export function readKeys(form, values, others) {
   const twice = given.find(({ key }) => Object.hasOwn(others, key));
   if (twice) throw api.refusal(400, `${twice.key} is both in its field and in the JSON. Remove one of them.`);
   return { ...Object.fromEntries(given.map(({ key, kind }) => [key, kind.read(values[key], key)])), ...others };
+}
+
+/** The keys that name an exchange, each with what is lost without that exchange. */
+const exchangeKeys = { 'x-dead-letter-exchange': 'Dead letters', 'dead-letter-exchange': 'Dead letters', 'alternate-exchange': 'Messages without a route' };
+
+/**
+ * Warns if keys name an exchange that does not exist. The node accepts such a name, since the exchange may be declared later.
+ * @param {string} vhost
+ * @param {Record<string, unknown>} table
+ * @param {{text: string}[]} [effects] those of the change, which may have such a warning already
+ */
+export async function missingExchanges(vhost, table, effects = []) {
+  const named = Object.entries(exchangeKeys)
+    .filter(([key]) => typeof table[key] === 'string' && table[key] !== '' && !effects.some((effect) => effect.text.includes(`exchange '${table[key]}'`)));
+  if (named.length === 0) return null;
+  /** @type {{name: string}[]} */
+  const exchanges = await api.get(api.path`exchanges/${vhost}` + '?columns=name');
+  const missing = named.filter(([key]) => !exchanges.some(({ name }) => name === table[key]));
+  return missing.length > 0 && mustBeSeen(missing.map(([key, lost]) =>
+    notice('warn', `There is no exchange “${table[key]}” in the virtual host ${vhost}. ${lost} are dropped until it is declared.`)));
 }

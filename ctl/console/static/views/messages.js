@@ -21,10 +21,6 @@ export function messagesOf(view, { queue: q, at }) {
   const messages = found?.messages ?? [];
   const changeable = q.type !== 'stream' && messages.some((m) => m.id);
   const disabled = browsing.busy;
-  const tick = (m) => h('label', {}, h('input', {
-    type: 'checkbox', 'aria-label': `Choose message ${m.id}`, checked: chosen.has(m.id),
-    onchange: () => { if (!chosen.delete(m.id)) chosen.add(m.id); view.paint(); },
-  }));
   const verbs = changeable && h('div', { class: 'actions', key: 'verbs' },
     h('span', { class: 'second small' }, chosen.size > 0 ? `${count(chosen.size)} chosen:` : narrowed ? 'All that match:' : 'All messages:'),
     messages.some((m) => m.source) && button('Send them back', () => askToMove(browsing, true), '', { disabled }),
@@ -37,8 +33,19 @@ export function messagesOf(view, { queue: q, at }) {
   return panel('Messages', { about: 'Oldest first. Looking changes nothing: they stay in their places.', actions: pager(browsing, q) },
     inside(h('div', { class: 'stack' }, progress(browsing), summary(browsing), searchForm(browsing), messages.length > 0 && matchCount(browsing), moreAsText(browsing), browsing.failure && notice('warn', browsing.failure),
       browsing.emptied && messages.length > 0 && notice('warn', 'The queue has been emptied since this look, so these messages have left it.'), verbs,
-      messages.map((m, i) => h('div', { class: 'choosable', key: m.id ?? m.position }, changeable && tick(m), message(m, i, q.vhost, () => view.act(() => downloadBody(at, m))))),
+      messageList(browsing, q.vhost, changeable),
       found && messages.length === 0 && none())));
+}
+
+// messageList shows the messages that were found, with a checkbox for each if they can be chosen.
+export function messageList(browsing, vhost, choosable) {
+  const { view, found, chosen } = browsing;
+  const tick = (m) => h('label', {}, h('input', {
+    type: 'checkbox', 'aria-label': `Choose message ${m.id}`, checked: chosen.has(m.id),
+    onchange: () => { if (!chosen.delete(m.id)) chosen.add(m.id); view.paint(); },
+  }));
+  return found?.messages.map((m, i) =>
+    h('div', { class: 'choosable', key: m.id ?? m.position }, choosable && tick(m), message(m, i, vhost, () => view.act(() => downloadBody(browsing, m)))));
 }
 
 function pager(browsing, q) {
@@ -75,6 +82,13 @@ function moment(time) {
 
 const states = { unacknowledged: 'unacknowledged', delayed: 'waits for a retry', moving: 'being moved', dead_lettering: 'leaving', gone: 'gone' };
 
+// causes are the words for why a message was removed.
+/** @type {Record<string, string>} */
+export const causes = {
+  purged: 'purged', deleted: 'removed by an operator', expired: 'expired', maxlen: 'pushed out by a limit', rejected: 'rejected',
+  delivery_limit: 'delivered too often', acknowledged: 'acknowledged',
+};
+
 // deathsOf is the header x-death if it has the form that a broker gives it. Any publisher can send one of another form.
 function deathsOf(m) {
   const deaths = m.properties.headers?.['x-death'];
@@ -90,9 +104,9 @@ function message(m, i, vhost, saveBody) {
   const readable = { delivery_mode: (v) => (v === 2 ? 'persistent' : 'transient'), timestamp: (v) => `${moment(v)} (${asText(v)})` };
   return h('details', { class: 'message', open: i === 0 },
     h('summary', {}, h('code', {}, (m.amqp10_value ?? m.payload).slice(0, 120) || '(empty)'),
-      h('span', { class: 'chips' }, states[m.state] && badge('busy', states[m.state]), m.redelivered && badge('', 'redelivered'), deaths.length > 0 && badge('warn', deaths[0].reason.slice(0, 20)), h('span', { class: 'quiet' }, age), h('span', { class: 'quiet' }, bytes(m.payload_bytes)))),
+      h('span', { class: 'chips' }, m.removal && badge('', causes[m.removal] ?? m.removal), m.replayed && badge('ok', 'replayed'), states[m.state] && badge('busy', states[m.state]), m.redelivered && badge('', 'redelivered'), deaths.length > 0 && badge('warn', deaths[0].reason.slice(0, 20)), h('span', { class: 'quiet' }, age), h('span', { class: 'quiet' }, bytes(m.payload_bytes)))),
     facts([
-      ['Id', m.id], ['Arrived', age && `${m.age_at_least ? 'before ' : ''}${moment(m.arrived)}, ${age} ago`], ['Failed deliveries', m.delivery_count],
+      ['Id', m.id], [m.removed ? 'Removed' : 'Arrived', age && `${m.age_at_least ? 'before ' : ''}${moment(m.removed ?? m.arrived)}, ${age} ago`], ['Failed deliveries', m.delivery_count],
       ...deaths.map((d) => ['Came from', [link(to(['queues', vhost, d.queue]), d.queue), `: ${d.reason}, ${d.count === 1 ? 'once' : `${count(d.count)} times`}`, typeof d.time === 'number' && `, ${d.count === 1 ? '' : 'first '}on ${moment(d.time)}`]]),
       ['Exchange', m.exchange || '(default)'], ['Routing key', m.routing_key],
       ...Object.entries(properties).map(([k, v]) => [title(k), (readable[k] ?? asText)(v)]),
@@ -100,7 +114,13 @@ function message(m, i, vhost, saveBody) {
       ...Object.entries(m.amqp10_properties ?? {}).map(([k, v]) => [`AMQP 1.0 ${k}`, v]),
       ['Body', aboutBody(m, saveBody)],
     ]),
-    h('pre', { tabindex: 0 }, pretty(m)));
+    body(m));
+}
+
+// body shows JSON indented, and offers it as it was sent.
+function body(m) {
+  const [shown, raw] = [pretty(m), m.amqp10_value ?? m.payload];
+  return [shown !== raw && h('details', { class: 'raw' }, h('summary', {}, 'Raw body'), h('code', {}, raw)), h('pre', { tabindex: 0 }, shown)];
 }
 
 const title = (name) => name[0].toUpperCase() + name.slice(1).replaceAll('_', ' ');
@@ -116,12 +136,11 @@ function aboutBody({ payload, payload_encoding: encoding, payload_bytes: size, a
 
 const largestDownload = 32 << 20; // bytes; the API returns no larger body
 
-async function downloadBody(at, m) {
-  const select = { limit: 1, ...(m.id ? { id: m.id } : { after: m.position - 1 || undefined }) };
-  const [whole] = (await api.post(at + '/messages/list', { select, truncate: m.payload_bytes })).messages;
-  if (whole?.payload_bytes !== m.payload_bytes || (!m.id && whole.position !== m.position)) throw api.refusal(404, 'The message has left the queue.');
-  const body = whole.payload_encoding === 'base64' ? Uint8Array.from(atob(whole.payload), (c) => c.charCodeAt(0)) : whole.payload;
-  download(`message-${m.id ?? m.position}.bin`, body);
+async function downloadBody(browsing, m) {
+  const whole = await browsing.fetchWhole(m);
+  if (whole?.payload_bytes !== m.payload_bytes) throw api.refusal(404, m.removed ? 'The message is no longer kept.' : 'The message has left the queue.');
+  const content = whole.payload_encoding === 'base64' ? Uint8Array.from(atob(whole.payload), (c) => c.charCodeAt(0)) : whole.payload;
+  download(`message-${m.id ?? m.position}.bin`, content);
 }
 
 const pretty = ({ payload, payload_encoding: encoding, amqp10_value: value }) =>

@@ -74,6 +74,9 @@ function textOf(k, v) {
   return [undefined, elsewhere, inJSON].includes(place) ? v[k.key] : place;
 }
 
+/** @type {(component: Component, p: {vhost?: string, name?: string}) => string} */
+const pathOf = (component, { vhost, name }) => api.path`parameters/${component.name}/${vhost}/${name}`;
+
 /**
  * Adds a parameter or changes one. Whatever has no field, or does not fit into its field, stands in the JSON: nothing is dropped.
  * @param {Component} component
@@ -90,6 +93,8 @@ export function editParameter(component, { all, vhosts, changed }, old) {
   const valueOf = (v) => (keys.length === 0 ? readObject(v.others) : {
     ...readObject(v.others), ...Object.fromEntries(keys.filter((k) => textOf(k, v)).map((k) => [k.key, k.number ? Number(v[k.key]) : textOf(k, v)])),
   });
+  /** @param {Values} v */
+  const bodyOf = (v) => ({ value: restorePasswords(valueOf(v), old?.value) });
   /** @param {Values} v */
   const replaces = (v) => !old && all.find((p) => p.vhost === v.vhost && p.name === v.name);
   /** @type {(k: Key, v: Values) => unknown} */
@@ -111,9 +116,9 @@ export function editParameter(component, { all, vhosts, changed }, old) {
           { text: true, whole: true, value: Object.keys(rest).length > 0 ? JSON.stringify(rest, null, 2) : '' }, component.hint)),
       replaces(v) && notice('warn', `Replaces the ${word} ${v.name}.`),
     ],
+    preview: async (/** @type {Values} */ v) => (old || v.name) && api.whatIf('PUT', pathOf(component, old ?? v), bodyOf(v)),
     run: async (/** @type {Values} */ v, consent) => {
-      const { vhost, name } = old ?? v;
-      await api.save(api.path`parameters/${component.name}/${vhost}/${name}`, { value: restorePasswords(valueOf(v), old?.value) }, old ?? replaces(v), consent);
+      await api.save(pathOf(component, old ?? v), bodyOf(v), old ?? replaces(v), consent);
       changed();
     },
   });
@@ -127,8 +132,9 @@ export function editParameter(component, { all, vhosts, changed }, old) {
 export const removeParameter = (component, p, changed) => dialog({
   title: `Remove the ${component.word} ${placed(p.name, p.vhost)}?`, text: component.removal, action: 'Remove', danger: true, done: `The ${component.word} is removed`,
   commandOf: () => ctl('clear_parameter', p.vhost, component.name, p.name),
+  preview: async () => api.whatIf('DELETE', pathOf(component, p)),
   run: async (_, consent) => {
-    await api.remove(api.path`parameters/${component.name}/${p.vhost}/${p.name}`, consent);
+    await api.remove(pathOf(component, p), consent);
     changed();
   },
 });

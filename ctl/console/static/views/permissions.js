@@ -120,6 +120,10 @@ function edit(kind, owner, rows, old) {
       const p = whole(v);
       return ctl(`set_${kind.command}`, p.vhost, ...[p.user, ...(kind.topic ? [p.exchange] : []), ...names.map((what) => p[what])].map((x) => x ?? ''));
     },
+    preview: async (/** @type {Permission} */ v) => {
+      const { user, vhost, ...body } = whole(v);
+      return api.whatIf('PUT', api.path`${kind.at}/${vhost}/${user}`, body);
+    },
     run: async (/** @type {Permission} */ v, consent) => {
       const { user, vhost, ...body } = whole(v);
       await api.save(api.path`${kind.at}/${vhost}/${user}`, body, old ?? replaced(v), consent);
@@ -135,12 +139,14 @@ function edit(kind, owner, rows, old) {
  */
 function remove(kind, owner, p) {
   const exchange = kind.topic ? [p.exchange || 'amq.default'] : [];
+  const at = () => api.path`${kind.at}/${p.vhost}/${p.user}` + (kind.topic ? api.path`/${exchange[0]}` : '');
   dialog({
     title: kind.topic ? `Remove the topic permissions for ${p.exchange}?` : `Remove access to ${p.vhost}?`,
     text: kind.topic ? `${p.user} may then use any routing key with it.` : `${p.user} can no longer log in there.`,
     action: 'Remove', danger: true, done: 'The permissions are removed', commandOf: () => ctl(`clear_${kind.command}`, p.vhost, p.user, ...exchange),
+    preview: async () => api.whatIf('DELETE', at()),
     run: async (_, consent) => {
-      await api.remove(kind.topic ? api.path`${kind.at}/${p.vhost}/${p.user}/${exchange[0]}` : api.path`${kind.at}/${p.vhost}/${p.user}`, consent);
+      await api.remove(at(), consent);
       owner.changed();
     },
   });

@@ -2,7 +2,6 @@
 
 import * as api from '../lib/api.js';
 import { narrowed } from '../lib/choices.js';
-import { described } from '../lib/consent.js';
 import { dialog, field, mustBeSeen, vhostField } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, placed, plural } from '../lib/format.js';
@@ -10,7 +9,7 @@ import { parse } from '../lib/json.js';
 import { badge, button, ctl, empty, head, notice, panel, shell, table } from '../lib/parts.js';
 import { searchPanel } from '../lib/search.js';
 import { View, amend } from '../lib/view.js';
-import { keyFields, readKeys, withoutFields } from './keys.js';
+import { keyFields, missingExchanges, readKeys, withoutFields } from './keys.js';
 import { readObject } from './queues.js';
 
 // What a policy's form offers by name. Other keys are written as JSON.
@@ -80,7 +79,7 @@ class Policies extends View {
     const seen = (v) => all.find((p) => p.vhost === v.vhost && p.name === v.name);
     const replaces = (v) => !old && !!seen(v);
     dialog({
-      title: old ? `Change the ${one} ${placed(policy.name, policy.vhost)}` : `Add ${operator ? 'an' : 'a'} ${one}`, action: (v) => (old ? 'Change' : replaces(v) ? 'Replace' : 'Add'), warns: replaces, done: 'The policy applies',
+      title: old ? `Change the ${one} ${placed(policy.name, policy.vhost)}` : `Add ${operator ? 'an' : 'a'} ${one}`, action: (v) => (old ? 'Change' : replaces(v) ? 'Replace' : 'Add'), warns: replaces, done: (outcome) => reachOf(one, outcome),
       fields: (v) => h('div', { class: 'fields' },
         old ? h('input', { type: 'hidden', name: 'name', value: policy.name }) : field('Name', 'name', { required: true, value: policy?.suggested ?? '' }),
         old ? h('input', { type: 'hidden', name: 'vhost', value: policy.vhost }) : vhostField(this.data.vhosts, policy?.vhost),
@@ -99,6 +98,7 @@ class Policies extends View {
       run: async (v, consent) => {
         await api.save(api.path`${kind}/${v.vhost}/${v.name}`, bodyOf(kind, v), seen(v), consent);
         this.refresh();
+        return tryPolicy(kind, v).catch(() => null); // the policy is saved all the same
       },
     });
   }
@@ -107,7 +107,7 @@ class Policies extends View {
     dialog({
       title: `Remove the ${kinds[kind].one} ${placed(p.name, p.vhost)}?`, action: 'Remove', danger: true, done: 'The policy is removed', commandOf: () => ctl(kinds[kind].clear, p.vhost, p.name),
       text: `What it sets no longer applies to names that match ${p.pattern}. ${p.definition['ha-mode'] ? 'Queues that no other policy mirrors lose their mirrors.' : ''}`,
-      preview: () => foreseeRemoval(kind, p),
+      preview: async () => api.get(api.path`what-if/${'no-' + singular(kind)}/${p.vhost}/${p.name}`),
       run: async (_, consent) => { await api.removeSeen(api.path`${kind}/${p.vhost}/${p.name}`, p, consent); this.refresh(); },
     });
   }
@@ -120,29 +120,29 @@ async function foresee(kind, v, replaces, old) {
   if (!v.pattern && !old) return replaced && mustBeSeen(notice('warn', replaced, '.'));
   let outcome;
   try {
-    outcome = await api.post(api.path`what-if/${singular(kind)}/${v.vhost}/${v.name || 'new'}`, bodyOf(kind, v));
+    outcome = await tryPolicy(kind, v);
   } catch (error) {
     if (!replaced) throw error;
     return mustBeSeen(notice('warn', replaced, '. ', error.message));
   }
   const { changes, unmirrored, effects } = outcome;
   const bare = unmirrored > 0 && `${plural('queue', unmirrored)} ${unmirrored === 1 ? 'loses its' : 'lose their'} spare`;
-  const warnings = effects.map(emphasised);
   const first = (replaced || bare) && h('p', {}, replaced, replaced && bare && '; ', bare && h('strong', {}, bare), '.');
-  const said = notice(first || warnings.length > 0 ? 'warn' : changes > 0 ? 'busy' : 'off', first, warnings,
+  const said = notice(first ? 'warn' : changes > 0 ? 'busy' : 'off', first,
     v['apply-to'] !== 'exchanges' && queuesForeseen(kind, v.vhost, outcome),
     ['exchanges', 'all'].includes(v['apply-to']) && outcome.exchanges && exchangesForeseen(v.vhost, outcome.exchanges));
-  return replaced || effects.some((effect) => effect.kind === 'note') ? mustBeSeen(said) : said;
-}
-
-// foreseeRemoval warns of what queues would lose without a policy, also under another one that then applies.
-async function foreseeRemoval(kind, { vhost, name }) {
-  const { effects } = await api.get(api.path`what-if/${'no-' + singular(kind)}/${vhost}/${name}`);
-  return effects.length > 0 && notice('warn', effects.map(emphasised));
+  return { effects, content: [replaced ? mustBeSeen(said) : said, await missingExchanges(v.vhost, definitionOf(kind, v), effects)] };
 }
 
 const singular = (kind) => (kind === 'policies' ? 'policy' : 'operator-policy');
-const emphasised = (effect) => h('p', {}, h('strong', {}, described(effect)));
+const tryPolicy = (kind, v) => api.post(api.path`what-if/${singular(kind)}/${v.vhost}/${v.name || 'new'}`, bodyOf(kind, v));
+
+// reachOf says what has a policy that was just saved. outcome is that of its trial, or null if that has failed.
+function reachOf(word, outcome) {
+  if (!outcome) return `The ${word} is saved`;
+  const reached = [['queue', outcome.matches.count], ['exchange', outcome.exchanges?.count]].filter(([, n]) => n > 0);
+  return reached.length > 0 ? `The ${word} applies to ${reached.map(([thing, n]) => plural(thing, n)).join(' and ')}` : `The ${word} is saved, but applies to nothing at present`;
+}
 
 const mostNamed = 8;
 const someOf = (names, all) => h('small', { class: 'quiet block' }, names.slice(0, mostNamed).join(', '), all > mostNamed && ' …');

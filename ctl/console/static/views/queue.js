@@ -1,9 +1,8 @@
-// One queue: its figures, its consumers, its arguments, its ring, its bindings and its messages.
+// One queue: its figures, its consumers, its arguments, its ring, its bindings, its messages and those that it has removed.
 
 import * as api from '../lib/api.js';
 import { chart, levels, rates } from '../lib/chart.js';
 import { sampled } from '../lib/choices.js';
-import { acceptance } from '../lib/consent.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, duration, known, placed, plural, rate } from '../lib/format.js';
@@ -15,11 +14,13 @@ import { View, to } from '../lib/view.js';
 import { alterButtons } from './alter.js';
 import { consumers, explanations, pauseButton } from './backlog.js';
 import { bindingsTo } from './bindings.js';
-import { undoNote } from './deleted.js';
 import { discards } from './discards.js';
 import { eventList, markOf } from './events.js';
+import { groupsOf } from './groups.js';
 import { messagesOf, publish } from './messages.js';
 import { failureRate, healthOf, measured, speed } from './queues.js';
+import { purgeOutcome, removedOf } from './removed.js';
+import { purgeNote, transientIn, undoNote } from './undo.js';
 
 const firstConsumers = 5; // that the first tab shows
 
@@ -38,19 +39,22 @@ class Queue extends View {
 
   show(data, { query: { tab: asked } }) {
     const { queue: q, ring } = data;
-    const sections = [['summary', 'Summary'], ['consumers', 'Consumers', known(q.consumers)], ['ring', 'Copies'], ['bindings', 'Bindings'], ['messages', 'Messages', known(q.messages)], ['history', 'History'], ['about', 'Settings']]
-      .filter(([id]) => !isBrokersOwn(q) || (id !== 'messages' && id !== 'bindings'));
+    const sections = [['summary', 'Summary'], ['consumers', 'Consumers', known(q.consumers)], ['ring', 'Copies'], ['bindings', 'Bindings'], ['messages', 'Messages', known(q.messages)], ['removed', 'Removed'], ['history', 'History'], ['about', 'Settings']]
+      .filter(([id]) => !isBrokersOwn(q) || !['messages', 'removed', 'bindings'].includes(id))
+      .filter(([id]) => id !== 'removed' || (q.type !== 'stream' && !q.exclusive));
     const tab = sections.some(([id]) => id === asked) ? asked : 'summary';
     if (tab !== 'messages') this.browsing?.leave();
+    if (tab !== 'removed') this.removals?.leave();
     const ringFirst = tab === 'summary' && lacksCopy(q, ring);
-    const summary = () => [consumers(this, q, firstConsumers), argumentsOf(q), discards(q.messages_discarded), !ringFirst && this.copies(data)];
-    const content = { summary, ring: () => this.copies(data), consumers: () => consumers(this, q), bindings: () => bindingsTo('q', q, data.bindings, () => this.refresh()), messages: () => messagesOf(this, data), history: () => past(data.events), about: () => about(this, data) }[tab];
+    const summary = () => [groupsOf(q, ring), consumers(this, q, firstConsumers), argumentsOf(q, ring), discards(q.messages_discarded), !ringFirst && this.copies(data)];
+    const content = { summary, ring: () => this.copies(data), consumers: () => consumers(this, q), bindings: () => bindingsTo('q', q, data.bindings, () => this.refresh()), messages: () => messagesOf(this, data), removed: () => removedOf(this, q), history: () => past(data.events), about: () => about(this, data) }[tab];
     return [
       head(q.name, {
         where: [link('#/queues', 'Queues'), ' in ', q.vhost === '/' ? 'the virtual host /' : q.vhost],
         about: [healthOf(q, ring.findings), q.messages_delayed > 0 && ` · ${plural('message', q.messages_delayed)} waiting for a retry`, q.messages_dlx > 0 && ` · ${plural('message', q.messages_dlx)} waiting for another queue`, ' · master on ', api.may(this.where.user, 'monitoring') ? link(to(['nodes', q.node]), q.node) : q.node, q.policy && [' · policy ', link('#/policies', q.policy)]],
         actions: !isBrokersOwn(q) && [button('Publish', () => publish(data, () => this.contentsChanged())), pauseButton(this, data), q.type !== 'stream' && button('Purge', () => this.purge(data), 'danger'), button('Delete', () => this.delete(data), 'danger')],
       }),
+      h('div', { key: 'outcome', class: 'stack outcome' }, purgeOutcome(this, tab)),
       figures(q),
       explanations(ring),
       ringFirst && this.copies(data),
@@ -76,6 +80,7 @@ class Queue extends View {
 
   contentsChanged() {
     this.browsing?.restart();
+    this.removals?.restart();
     this.refresh();
   }
 
@@ -130,8 +135,13 @@ class Queue extends View {
     const text = (q) => `This removes all ready messages from all copies: ${q.warren_figures_known ? `${plural('message', q.messages_ready + (q.messages_delayed ?? 0))} at present, and any that arrive until you purge` : 'their number is unknown'}.${q.messages_dlx > 0 ? ' Those that an unfinished restore holds back go, too.' : ''}`;
     dialog({
       title: `Purge ${placed(name, vhost)}?`, text: () => text(this.data.queue), action: 'Purge', danger: true, commandOf: () => ctl('purge_queue', vhost, name),
-      run: () => api.remove(at + '/contents?warren_report=true').finally(() => this.contentsChanged()),
-      done: (report) => `${plural('message', report.messages)} removed from ${placed(name, vhost)}`,
+      fields: () => purgeNote(this.data.queue),
+      run: async () => {
+        const hadTransient = transientIn(this.data.queue) > 0;
+        this.purged = { hadTransient, ...await api.remove(at + '/contents?warren_report=true').finally(() => this.contentsChanged()) };
+        this.paint();
+      },
+      done: () => !this.isConnected && `${plural('message', this.purged.messages)} removed from ${placed(name, vhost)}`,
     });
   }
 
@@ -139,8 +149,8 @@ class Queue extends View {
     const text = (q) => `The queue, its bindings and ${q.warren_figures_known ? plural('message', q.messages) : 'all its messages'} are removed from all nodes.${q.messages_dlx > 0 ? ` It still holds ${plural('dead letter', q.messages_dlx)} for other queues, which would be lost.` : ''}${q.consumers > 0 ? ` ${plural('consumer', q.consumers)} will be cancelled.` : ''}`;
     dialog({
       title: `Delete ${placed(name, vhost)}?`, action: 'Delete', danger: true, done: `${name} is deleted`, commandOf: () => ctl('delete_queue', vhost, name), text: () => text(this.data.queue),
-      fields: undoNote(() => this.data.queue.durable && !this.data.queue.exclusive && !this.data.queue.auto_delete),
-      accepts: acceptance('deletes', name), run: async (_, consent) => { await api.remove(at, consent); location.hash = '#/queues'; },
+      fields: undoNote('queue', () => [this.data.queue]), preview: () => api.whatIf('DELETE', at),
+      run: async (_, consent) => { await api.remove(at, consent); location.hash = '#/queues'; },
     });
   }
 }
@@ -158,13 +168,17 @@ function figures(q) {
   ].map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))));
 }
 
-// argumentsOf lists what the queue was declared with, and what policies give it.
-function argumentsOf(q) {
-  const shown = (value) => h('code', {}, value === '' ? '""' : asText(value));
+// argumentsOf lists what the queue was declared with, and what policies give it. Where the two disagree, it says which one applies.
+function argumentsOf(q, { overruled = [] }) {
+  const row = (key, value, rival, origin, rivalOrigin) => {
+    const code = h('code', {}, value === '' ? '""' : asText(value));
+    const verdict = overruled.includes(key) ? `does not apply, because ${rivalOrigin} wins` : overruled.includes(rival) && 'applies';
+    return [key, [overruled.includes(key) ? h('s', {}, code) : code, h('span', { class: 'quiet' }, ' ', [origin, verdict].filter(Boolean).join(', '))]];
+  };
   const kind = [q.type, q.durable ? 'durable' : 'transient', q.exclusive && 'exclusive', q.auto_delete && 'deletes itself'].filter(Boolean).join(', ');
   return panel('Arguments', { about: Object.keys(q.arguments).length > 0 ? kind : `${kind}; declared without arguments` }, inside(facts([
-    ...Object.entries(q.arguments).map(([key, value]) => [key, shown(value)]),
-    ...Object.entries(q.effective_policy_definition).map(([key, value]) => [key, [shown(value), h('span', { class: 'quiet' }, ' by a policy')]]),
+    ...Object.entries(q.arguments).map(([key, value]) => row(key, value, key.replace(/^x-/, ''), '', 'the policy')),
+    ...Object.entries(q.effective_policy_definition).map(([key, value]) => row(key, value, `x-${key}`, 'by a policy', 'the argument')),
   ])));
 }
 
@@ -188,7 +202,8 @@ function about(view, { queue: q, ring, at }) {
     actions: [!isBrokersOwn(q) && alterButtons(view, { queue: q, ring, at }), may && button(q.protected_from_deletion ? 'Let it be deleted' : 'Protect it from deletion', protect(!q.protected_from_deletion))],
   }, inside(facts([
     ['Protected', q.protected_from_deletion && 'nobody can delete or purge it'], ['Durable', yes(q.durable)], ['Deletes itself', yes(q.auto_delete)], ['Exclusive', yes(q.exclusive)], ['Arguments', json(q.arguments)],
-    ['Policy', q.policy], ['Operator policy', q.operator_policy], ['In effect', json(q.effective_policy_definition)],
+    ['Policy', q.policy], ['Operator policy', q.operator_policy], ['From policies', json(q.effective_policy_definition)],
+    ['Overruled', ring.overruled?.map((key) => `${key.startsWith('x-') ? 'the argument' : 'the policy’s'} ${key}`).join(', ')],
     ['Bodies', q.warren_figures_known && `${bytes(q.message_bytes)}, of which ${bytes(q.message_bytes_ram)} in memory`], ['Persistent', q.warren_figures_known && plural('message', q.messages_persistent)],
     ['Memory', q.warren_figures_known && bytes(q.memory)], ['Idle since', q.idle_since && new Date(q.idle_since).toLocaleString('en-GB')],
     ['In doubt', q.messages_in_doubt > 0 && `${plural('message', q.messages_in_doubt)}, possibly confirmed`],

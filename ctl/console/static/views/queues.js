@@ -10,7 +10,7 @@ import { asText, parse } from '../lib/json.js';
 import { ListView } from '../lib/list.js';
 import { badge, button, empty, link, status } from '../lib/parts.js';
 import { summary, summarySeconds, to } from '../lib/view.js';
-import { keyFields, readKeys } from './keys.js';
+import { keyFields, missingExchanges, readKeys } from './keys.js';
 
 export const queueName = (q) => [link(to(['queues', q.vhost, q.name]), q.name), q.vhost !== '/' && h('small', { class: 'beside' }, q.vhost)];
 
@@ -119,6 +119,7 @@ function declare({ vhosts, nodes, node }) {
       h('div', { class: 'whole' }, check('Durable: it outlives a restart', 'durable', { checked: true })),
       h('fieldset', { class: 'fields whole' }, h('legend', {}, 'Usual arguments'), keyFields('queue')),
       field('Other arguments, as JSON', 'arguments', { text: true, whole: true, placeholder: '{"x-max-age": "7D"}' })),
+    preview: async (values) => missingExchanges(values.vhost, readKeys('queue', values, readObject(values.arguments))),
     run: async (values) => {
       const { name, vhost, node, type, durable } = values;
       const typed = { ...readKeys('queue', values, readObject(values.arguments)), ...(type && { 'x-queue-type': type }) };

@@ -1,18 +1,22 @@
-// Moving and removing chosen messages. A node does it, so it goes on without the page.
+// Moving, removing and replaying chosen messages. A node does it, so it goes on without the page.
 
 import * as api from '../lib/api.js';
 import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { count, plural } from '../lib/format.js';
 import { button, mark, meter } from '../lib/parts.js';
+import { caveatsOf, isComplete } from './caveats.js';
 
 /** @typedef {import('./browsing.js').Browsing} Browsing */
 
+/** @type {Record<string, string>} */
+const pastTenses = { move: 'moved', delete: 'removed', replay: 'replayed' };
+
 /** @param {any} task */
 function numbers(task) {
-  const done = task.verb === 'move' ? 'moved' : 'removed';
-  const others = task.dry_run ? [[task.skipped + task.failed, 'would stay']] : [[task.skipped, 'skipped'], [task.failed, 'failed'], [task.uncertain, 'uncertain']];
-  return [`${plural('message', task.done)} ${task.dry_run ? 'would be ' : ''}${done}${task.to ? ` to ${task.to}` : ''}`,
+  const done = pastTenses[task.verb];
+  const others = task.dry_run ? [[task.skipped + task.failed, task.verb === 'replay' ? 'would be left out' : 'would stay']] : [[task.skipped, 'skipped'], [task.failed, 'failed'], [task.uncertain, 'uncertain']];
+  return [`${plural('message', task.done)} ${task.dry_run ? 'would be ' : ''}${done}${task.to && task.to !== task.queue ? ` to ${task.to}` : ''}`,
     ...others.filter(([n]) => n > 0).map(([n, word]) => `${count(n)} ${word}`)].join(', ') + '.';
 }
 
@@ -23,16 +27,14 @@ const causes = (task) => task.causes.map((c) => h('p', { class: 'second small' }
 /**
  * ask shows what an order would do, and gives it. The selection is fixed when the question opens.
  * @param {Browsing} browsing
- * @param {string} verb
+ * @param {string} route below the queue's path
  * @param {(values: any) => object | null} orderOf null while the form is incomplete
- * @param {any} options of the dialog
+ * @param {any} options of the dialog, and `select` in place of what the tab has selected
  */
-function ask(browsing, verb, orderOf, options) {
-  const conditions = browsing.meant;
+export function ask(browsing, route, orderOf, { select: conditions = browsing.meant, ...options }) {
   const order = (/** @type {any} */ values) => ({ select: { ...conditions, limit: values.total || undefined }, ...orderOf(values) });
-  const at = browsing.at + '/messages/';
-  const give = (/** @type {object} */ body) => api.post(at + verb, body).catch((error) => {
-    if (error.message.startsWith('Access refused')) error.message += ` You need the permission to read this queue${verb === 'move' ? ', and to write to amq.default' : ''}.`;
+  const give = (/** @type {object} */ body) => api.post(`${browsing.at}/${route}`, body).catch((error) => {
+    if (error.message.startsWith('Access refused')) error.message += ` You need the permission to read this queue${route !== 'messages/delete' ? ', and to write to amq.default' : ''}.`;
     throw error;
   });
   dialog({
@@ -40,8 +42,8 @@ function ask(browsing, verb, orderOf, options) {
     preview: async (values) => {
       if (!orderOf(values)) return null;
       const task = await give({ ...order(values), dry_run: true });
-      if (task.state === 'running') await api.remove(at + 'tasks/' + task.id);
-      return h('div', { role: 'status' }, h('p', {}, task.state !== 'finished' && `Of the first ${count(task.examined)}, `, numbers(task)), causes(task),
+      if (task.state === 'running') await api.remove(`${browsing.at}/messages/tasks/${task.id}`);
+      return h('div', { role: 'status' }, h('p', {}, task.state !== 'finished' && `Of the first ${count(task.examined)}, `, numbers(task)), causes(task), caveatsOf(task.caveats),
         task.more_as_text > 0 && h('p', { class: 'second small' }, `${count(task.more_as_text)} more would match under “Decoded body contains”, and stay.`));
     },
     run: async (values) => browsing.began(await give(order(values))),
@@ -58,7 +60,7 @@ function meant({ chosen, narrowed }) {
  * @param {Browsing} browsing
  * @param {boolean} back
  */
-export const askToMove = (browsing, back) => ask(browsing, 'move', ({ to, rate }) => (back || to ? { back, to, rate: rate || undefined } : null), {
+export const askToMove = (browsing, back) => ask(browsing, 'messages/move', ({ to, rate }) => (back || to ? { back, to, rate: rate || undefined } : null), {
   title: back ? `Send ${meant(browsing)} back?` : `Move ${meant(browsing)}?`, action: 'Move',
   text: `Each leaves this queue when ${back ? 'the queue in which it died' : 'the other one'} has it safely. What does not fit there stays here. You may close this page meanwhile.`,
   fields: () => h('div', { class: 'fields' },
@@ -68,7 +70,7 @@ export const askToMove = (browsing, back) => ask(browsing, 'move', ({ to, rate }
 });
 
 /** @param {Browsing} browsing */
-export const askToRemove = (browsing) => ask(browsing, 'delete', () => ({}), {
+export const askToRemove = (browsing) => ask(browsing, 'messages/delete', () => ({}), {
   title: `Remove ${meant(browsing)}?`, action: 'Remove', danger: true,
   text: 'They are removed from all copies. A message that is gone by then, or that a consumer holds, is skipped.',
 });
@@ -79,7 +81,7 @@ const endings = { finished: 'Done.', cancelled: 'Stopped.', aborted: 'Aborted:',
 /** @param {Browsing} browsing */
 export const progress = (browsing) => browsing.tasks.map((task) => {
   const running = task.state === 'running';
-  const well = task.state === 'finished' && task.causes.length === 0;
+  const well = task.state === 'finished' && task.causes.length === 0 && isComplete(task.caveats);
   const stop = () => browsing.view.act(() => api.remove(`${browsing.at}/messages/tasks/${task.id}`));
   const close = () => {
     browsing.tasks = browsing.tasks.filter((t) => t !== task);
@@ -87,6 +89,6 @@ export const progress = (browsing) => browsing.tasks.map((task) => {
   };
   return h('div', { class: 'notice progress', role: 'status', key: task.id },
     running ? [mark('busy'), meter(task.examined / Math.max(1, task.total))] : mark(well ? 'ok' : 'warn'),
-    h('div', {}, h('p', {}, [numbers(task), running ? task.note && 'Waiting:' : endings[task.state], task.note].filter(Boolean).join(' ')), causes(task)),
+    h('div', {}, h('p', {}, [numbers(task), running ? task.note && 'Waiting:' : endings[task.state], task.note].filter(Boolean).join(' ')), causes(task), caveatsOf(task.caveats)),
     running ? button('Stop', stop, 'plain danger') : button('Close', close, 'plain'));
 });

@@ -92,6 +92,7 @@ class User extends View {
         h('div', { class: 'fields' }, field('New password', 'password', { type: 'password', autocomplete: 'new-password', whole: true }, 'Leave it empty to keep the present one'), tagFields(user.tags)),
         warning(v),
       ],
+      preview: (v) => api.whatIf('POST', at + '/change', { tags: tagsOf(v, user.tags) }),
       run: async (v, consent) => {
         const after = tagsOf(v, user.tags);
         const present = () => api.get(at).catch((error) => { if (error.status === 404) return user; throw error; }); // the change then says that the user is gone
@@ -105,7 +106,7 @@ class User extends View {
   delete(user, at) {
     dialog({
       title: `Delete ${user.name}?`, text: 'The user’s connections are closed, and the permissions are removed.', action: 'Delete', danger: true, done: `${user.name} is deleted`,
-      fields: () => this.lockOut(user),
+      fields: () => this.lockOut(user), preview: () => api.whatIf('DELETE', at),
       commandOf: () => ctl('delete_user', undefined, user.name), run: async (_, consent) => { await api.remove(at, consent); location.hash = '#/users'; },
     });
   }

@@ -9,10 +9,10 @@ import { bytes, count, rate } from '../lib/format.js';
 import { button, ctl, empty, facts, head, inside, link, notice, panel, status, table } from '../lib/parts.js';
 import { searchPanel } from '../lib/search.js';
 import { View, to } from '../lib/view.js';
-import { undoNote } from './deleted.js';
 import { limit, limitWords } from './limits.js';
 import { permissionPanels } from './permissions.js';
 import { figure, speed } from './queues.js';
+import { undoColumns, undoNote } from './undo.js';
 
 /**
  * @typedef {{name: string, description?: string, tags?: string[], default_queue_type?: string} & Record<string, any>} VHost
@@ -164,14 +164,21 @@ const change = (v, changed) => dialog({
 });
 
 /** @param {VHost} v */
-const remove = (v, note = undoNote()) => dialog({
-  title: `Delete ${v.name}?`, action: 'Delete', danger: true, done: `${v.name} is deleted`, commandOf: () => ctl('delete_vhost', undefined, v.name),
-  text: 'All its queues with their messages, exchanges, policies and permissions go with it, on all nodes. Its connections are closed.',
-  fields: () => [field(`Type ${v.name} to go on`, 'name', { required: true }), note()],
-  accepts: 'deletes,routes',
-  run: async (/** @type {Values} */ { name }, consent) => {
-    if (name !== v.name) throw api.refusal(400, 'That is not its name.');
-    await api.remove(api.path`vhosts/${v.name}`, consent);
-    location.hash = '#/vhosts';
-  },
-});
+function remove(v) {
+  const at = api.path`vhosts/${v.name}`;
+  /** @type {object[] | undefined} */
+  let queues;
+  api.get(api.path`queues/${v.name}` + api.query({ columns: undoColumns })).then((all) => { queues = all; }, () => {}); // they then stay unknown
+  const note = undoNote('virtual host', () => queues);
+  dialog({
+    title: `Delete ${v.name}?`, action: 'Delete', danger: true, done: `${v.name} is deleted`, commandOf: () => ctl('delete_vhost', undefined, v.name),
+    text: 'All its queues with their messages, exchanges, policies and permissions go with it, on all nodes. Its connections are closed.',
+    fields: () => [field(`Type ${v.name} to go on`, 'name', { required: true }), note()],
+    preview: () => api.whatIf('DELETE', at),
+    run: async (/** @type {Values} */ { name }, consent) => {
+      if (name !== v.name) throw api.refusal(400, 'That is not its name.');
+      await api.remove(at, consent);
+      location.hash = '#/vhosts';
+    },
+  });
+}

@@ -22,6 +22,8 @@ type DefinitionsFile struct {
 	VHost string `msgpack:"vhost"`
 	// DryRun asks only for the report, and changes nothing.
 	DryRun bool `msgpack:"dry_run"`
+	// WithChanges adds ImportReport.Changes to a dry run, which doubles its cost.
+	WithChanges bool `msgpack:"with_changes,omitempty"`
 	// SkipUnsupported leaves out what is refused, and takes the rest.
 	SkipUnsupported bool `msgpack:"skip_unsupported"`
 	// MapNodes maps the node names in policies to the names in this cluster.
@@ -78,7 +80,7 @@ type ImportReport struct {
 	OmittedLines int          `msgpack:"more" json:"more"`
 	// Effects are those on the objects that exist. Nodes before 0.9 do not work them out.
 	Effects []info.Effect `msgpack:"effects" json:"effects,omitempty"`
-	// Changes and OmittedChanges are as in an ApplyReport. Only the dry run of a file has them, and not on nodes before 0.9.
+	// Changes and OmittedChanges are as in an ApplyReport. See DefinitionsFile.WithChanges, which nodes before 0.9 ignore.
 	Changes        []ApplyChange `msgpack:"changes,omitempty" json:"changes,omitempty"`
 	OmittedChanges int           `msgpack:"omitted_changes,omitempty" json:"omitted_changes,omitempty"`
 }

@@ -192,6 +192,9 @@ func (r *request) definitionsFile() (f admin.DefinitionsFile, err error) {
 	if err == nil {
 		f.SkipUnsupported, err = queryFlag(q, "skip_unsupported")
 	}
+	if err == nil {
+		f.WithChanges, err = queryFlag(q, "changes")
+	}
 	if err != nil {
 		return f, err
 	}

@@ -66,7 +66,7 @@ func clusterEndpoints() []endpoint {
 			post(admins, "make the cluster match a file of definitions, as `warren apply` does, and answer with the differences (409 if refused). The options are `?dry_run=true`, `?prune=true`, `?accept=KIND[:NAME],…`, `?owner=`, `?vhost=` and `?map_nodes=`", (*request).applyTopology),
 		}},
 		{"definitions", []method{
-			get(admins|secret, "export all definitions", (*request).getDefinitions), post(admins, "import a file as a whole, or nothing of it (400 with a report). `?dry_run=true` answers with the report alone, `?skip_unsupported=true` leaves out what is refused, `?map_nodes=old=new,…` maps the nodes that policies name", (*request).postDefinitions),
+			get(admins|secret, "export all definitions", (*request).getDefinitions), post(admins, "import a file as a whole, or nothing of it (400 with a report). `?dry_run=true` answers with the report alone, to which `?changes=true` adds the differences, `?skip_unsupported=true` leaves out what is refused, `?map_nodes=old=new,…` maps the nodes that policies name", (*request).postDefinitions),
 		}},
 		{"definitions/{vhost}", []method{
 			get(admins|secret, "export the definitions of a virtual host", (*request).getDefinitions), post(admins, "import a file into it, in the same ways", (*request).postDefinitions),

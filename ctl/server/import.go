@@ -49,6 +49,12 @@ func (a definitionAdmin) applyDefinitions(ctx context.Context, f admin.Definitio
 	r, err := a.applyAndAwaitNodes(ctx, all, f.DryRun, check.Options{
 		MapNodes: f.MapNodes, SkipRefused: f.SkipUnsupported, VHost: f.VHost, Memory: memory, Interrupted: ctx.Err,
 	})
+	if err == nil && f.DryRun && f.WithChanges {
+		var now *state.State
+		a.n.View(func(s *state.State) { now = s.Clone() })
+		r.Report.Changes, r.Report.OmittedChanges = reconcile.DescribeImport(now, r.Commands)
+		hideSecretValues(r.Report.Changes)
+	}
 	return r.Report, accessRefusal(err)
 }
 
@@ -98,10 +104,6 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 		}
 		effects, proceed, err := a.reviewImport(ctx, r.Commands, dryRun, o)
 		r.Report.Effects = effects
-		if dryRun && !o.Adopted {
-			r.Report.Changes, r.Report.OmittedChanges = reconcile.DescribeImport(now, r.Commands)
-			hideSecretValues(r.Report.Changes)
-		}
 		if proceed {
 			err = a.proposeAtomically(ctx, append(r.Commands, more...))
 			a.report(ctx, a.n.Now(), "import definitions", effects, err)

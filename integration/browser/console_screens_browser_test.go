@@ -3,6 +3,7 @@
 package browser
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -303,13 +304,15 @@ func (s scene) importShowsItsDifferences() {
 	s.fitsLaptopAndPhone("import", "[type=file]")
 
 	changesOf := func(path string) string {
-		_, text := harness.HTTPAPI(s.t, s.c, 1, "POST", path+"?dry_run=true&columns=changes", corrected)
-		_, changes, _ := strings.Cut(text, `"changes":`)
-		changes, _, _ = strings.Cut(changes, `}]}]`)
-		return changes
+		var report struct{ Changes json.RawMessage }
+		_, text := harness.HTTPAPI(s.t, s.c, 1, "POST", path, corrected)
+		if err := json.Unmarshal([]byte(text), &report); err != nil {
+			s.t.Fatalf("%s: %v", text, err)
+		}
+		return string(report.Changes)
 	}
-	_, applied := harness.HTTPAPI(s.t, s.c, 1, "POST", "apply?dry_run=true", corrected)
-	if imported := changesOf("definitions"); imported == "" || !strings.Contains(applied, imported) {
+	imported, applied := changesOf("definitions?dry_run=true&changes=true"), changesOf("apply?dry_run=true")
+	if imported == "" || imported != applied {
 		s.t.Errorf("the import has the differences\n%s\nand warren apply\n%s", imported, applied)
 	}
 

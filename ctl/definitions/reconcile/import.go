@@ -8,11 +8,11 @@ import (
 )
 
 // DescribeImport returns the differences that the commands of an import make, in the form of a plan's report. omitted counts those beyond
-// admin.MaxImportLines. The commands must have been checked against before.
+// admin.MaxImportLines.
 func DescribeImport(before *state.State, commands []state.Command) (changes []admin.ApplyChange, omitted int) {
 	trial := state.NewTrial(before)
 	for _, command := range commands {
-		_, _ = trial.Do(command) // package check has tried the commands on the same state
+		_, _ = trial.Do(command) // a command that a concurrent change makes fail causes no difference
 	}
 	p := &planner{Plan: &Plan{}, file: &File{}, changed: map[object]bool{}, changedVHosts: map[string]bool{}}
 	for _, v := range trial.State().Vhosts() {

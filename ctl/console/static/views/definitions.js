@@ -50,7 +50,7 @@ class Definitions extends View {
       input.value = ''; // otherwise the browser reports no change when the same file is chosen again after a correction
       this.file = chosen = { name: file.name, bytes: new Blob([await reading]) };
       this.paint();
-      report = await api.post('definitions?dry_run=true&skip_unsupported=true', chosen.bytes); // skipping shows the rest beside a refusal
+      report = await api.post('definitions?dry_run=true&changes=true&skip_unsupported=true', chosen.bytes); // skipping shows the rest beside a refusal
     } catch (error) {
       chosen = { name: file.name, error: error.message === 'failed_to_parse_json' ? `${file.name} is not JSON.` : error.message };
     }

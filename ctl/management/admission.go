@@ -15,6 +15,7 @@ import (
 	"warren/ctl/definitions"
 	"warren/dataplane/base/network/connlimit"
 	"warren/metadata/base/bounds"
+	"warren/metadata/base/clock"
 )
 
 // Limits of requests; see docs/reference/limits.md.
@@ -171,7 +172,7 @@ func (r *request) readBody(w http.ResponseWriter, most int64) error {
 		return r.tooLarge(w, most)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return &fault{status: http.StatusRequestTimeout, kind: "timeout",
-			reason: fmt.Sprintf("the body must arrive within %v, without a pause of %v", requestTimeout, clientIdleTimeout)}
+			reason: fmt.Sprintf("the body must arrive within %s, without a pause of %s", clock.Words(requestTimeout), clock.Words(clientIdleTimeout))}
 	case err != nil && !errors.Is(err, io.EOF):
 		return badRequest("the request could not be read: %v", err)
 	}

@@ -119,7 +119,7 @@ func TestOneWrongClockIsNamedAndChangesNothing(t *testing.T) {
 		time.Sleep(2 * clockNotice)
 		leader.datesEverything()
 		way := map[bool]string{true: "ahead of", false: "behind"}[wrong > 0]
-		matches(t, "the doctor", other.findingLines("clock_wrong"), "^warning The clock of "+leader.Name()+" is 2h0m0s "+way+" [^\n]*\n$")
+		matches(t, "the doctor", other.findingLines("clock_wrong"), "^warning The clock of "+leader.Name()+" is 2 h "+way+" [^\n]*\n$")
 		other.Kill()
 		time.Sleep(5 * time.Second)
 		leader.tellsRealTime()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/metadata/base/clock"
 )
 
 // clockTolerance is the deviation from the cluster's time, the median of the nodes' clocks, at which a node's clock is reported. It is far
@@ -26,7 +27,7 @@ func (e *examination) checkClocks() {
 		}
 		e.add(admin.Finding{
 			Kind: "clock_wrong", Severity: admin.SeverityWarning,
-			Summary: fmt.Sprintf("The clock of %s is %s %s the cluster's", node, ahead.Abs().Round(time.Second), direction),
+			Summary: fmt.Sprintf("The clock of %s is %s %s the cluster's", node, clock.Words(ahead.Round(time.Second)), direction),
 			Cause:   "The cluster goes by the median of its nodes' clocks. This node still dates its log, and judges certificates and tokens, by its own.",
 			Remedy:  "Run NTP on all hosts. Set a clock while its node runs: then no message expires for it.",
 			Command: "timedatectl status",

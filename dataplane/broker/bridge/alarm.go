@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/dataplane/door/amqp/amqpclient"
+	"warren/metadata/base/clock"
 )
 
 // alarmEvery is the interval at which a run checks in the background whether it is blocked.
@@ -96,9 +97,9 @@ func (w *alarmWatch) report() (blocked bool) {
 	} else if w.source.IsBlockedByAlarm() {
 		alarm = "this node is low on memory, and takes no messages from the source"
 	} else if !w.awaitingConfirmSince.IsZero() && time.Since(w.awaitingConfirmSince) >= confirmStallLimit {
-		alarm = "the destination has confirmed nothing for " + confirmStallLimit.String()
+		alarm = "the destination has confirmed nothing for " + clock.Words(confirmStallLimit)
 	} else if !w.noCreditSince.IsZero() && time.Since(w.noCreditSince) >= confirmStallLimit {
-		alarm = "the destination has granted no credit for " + confirmStallLimit.String()
+		alarm = "the destination has granted no credit for " + clock.Words(confirmStallLimit)
 	}
 	if alarm != "" && alarm != w.reported {
 		w.reported = alarm

@@ -15,6 +15,7 @@ import (
 
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/amqp10wire"
+	"warren/metadata/base/clock"
 	"warren/metadata/parameter"
 )
 
@@ -204,7 +205,7 @@ func (s watchedSocket) Read(b []byte) (int, error) {
 	}
 	n, err := s.Conn.Read(b)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return n, fmt.Errorf("the broker has sent nothing for %v", s.timeout)
+		return n, fmt.Errorf("the broker has sent nothing for %s", clock.Words(s.timeout))
 	} else if err != nil {
 		return n, fmt.Errorf("the connection was lost: %w", err)
 	}

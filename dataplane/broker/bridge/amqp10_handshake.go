@@ -15,6 +15,7 @@ import (
 
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/amqp10wire"
+	"warren/metadata/base/clock"
 )
 
 // This file sets up a link10, a shovel's connection to a broker of AMQP 1.0 with one session and one link. The handshake reads the broker's
@@ -68,7 +69,7 @@ func (l *link10) handshake(ctx context.Context, d Dialer, name string, a *amqp10
 
 // step runs one part of the handshake, and cuts the connection if the part fails or exceeds the time limit.
 func (l *link10) step(what string, limit time.Duration, do func() error) error {
-	defer time.AfterFunc(limit, func() { l.closeSocket(fmt.Errorf("the broker has not answered within %v", limit)) }).Stop()
+	defer time.AfterFunc(limit, func() { l.closeSocket(fmt.Errorf("the broker has not answered within %s", clock.Words(limit))) }).Stop()
 	if err := amqpclient.RecoverPanic(do); err != nil {
 		l.closeSocket(err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"warren/metadata/base/clock"
 	"warren/metadata/base/retry"
 	"warren/metadata/state"
 )
@@ -61,7 +62,7 @@ func (r *Runner) delayAfterCrashes(ctx context.Context, now *running) bool {
 		wait, until := time.Duration(forever), "it stays stopped until you restart it"
 		if now.crashes < stopFrom {
 			wait = firstPause << (2 * (now.crashes - pauseFrom))
-			until = fmt.Sprintf("it waits for %v, or until you restart it", wait)
+			until = fmt.Sprintf("it waits for %s, or until you restart it", clock.Words(wait))
 		}
 		reason := fmt.Sprintf("%d nodes in a row died while they ran it, so %s", now.crashes, until)
 		now.progress.log.Error("shovel, link or adoption is held back", "reason", reason)

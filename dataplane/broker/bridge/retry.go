@@ -9,6 +9,7 @@ import (
 
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
+	"warren/metadata/base/clock"
 	"warren/metadata/base/retry"
 )
 
@@ -150,7 +151,7 @@ func (r *run) awaitRoom(ctx context.Context, stuck *StuckError) {
 		wait := costlyRetries[r.failures-1]
 		due = time.After(wait)
 		if wait >= time.Minute {
-			r.OnRefused(fmt.Errorf("%w; the next attempt follows within %v, or when you restart the shovel or link", stuck, wait))
+			r.OnRefused(fmt.Errorf("%w; the next attempt follows within %s, or when you restart the shovel or link", stuck, clock.Words(wait)))
 		}
 	} else {
 		r.OnRefused(fmt.Errorf("%w; stopped after %d attempts, which may each leave a copy: make room, and restart the link", stuck, r.failures))

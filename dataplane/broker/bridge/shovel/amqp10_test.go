@@ -152,7 +152,7 @@ func TestSourceThatCannotBeUsed(t *testing.T) {
 		"set the ack-mode on-publish": func(a *amqp10wire.Attach) { a.SendMode = amqp10wire.SendSettled },
 		"wrong direction":             func(a *amqp10wire.Attach) { a.Receiver = true },
 		"attach the link":             func(a *amqp10wire.Attach) { a.Source = nil },
-		"has sent nothing for 1m0s":   func(*amqp10wire.Attach) {},
+		"has sent nothing for 1 min":  func(*amqp10wire.Attach) {},
 	} {
 		withSite(t, func(t *testing.T, s *site) {
 			s.meet(fromFar+`,"reconnect-delay":0`, edit)

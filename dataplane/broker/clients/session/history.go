@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
+	"warren/metadata/base/clock"
 	"warren/metadata/base/retry"
 	"warren/metadata/state"
 )
@@ -118,7 +119,7 @@ func (c *topology) replay(ctx context.Context, history []message.Message, b *sta
 	defer cancel()
 	err := c.publishHistory(limited, history, b)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		return replayFailed(b, "a queue did not confirm it within "+replayTimeout.String())
+		return replayFailed(b, "a queue did not confirm it within "+clock.Words(replayTimeout))
 	}
 	return err
 }

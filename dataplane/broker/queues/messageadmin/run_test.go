@@ -139,7 +139,7 @@ func TestTaskGivesUpOnAQueueWithoutAMaster(t *testing.T) {
 			return selection.BatchResult{RetryReason: "no master yet"}, nil
 		}
 		d.ends(d.begin(selection.TaskRequest{}),
-			"aborted: 0 deleted, 0 skipped, 0 failed []queue 'q' in vhost '/' has not answered for 2m0s: no master yet; try again later")
+			"aborted: 0 deleted, 0 skipped, 0 failed []queue 'q' in vhost '/' has not answered for 2 min: no master yet; try again later")
 	})
 }
 

@@ -201,7 +201,7 @@ func (s *Service) atMaster(
 		}
 		waits(later)
 		if time.Now().After(end) {
-			return fmt.Errorf("%s has not answered for %v: %s; %w", nameOf(q), timeout, later, ErrUnavailable)
+			return fmt.Errorf("%s has not answered for %s: %s; %w", nameOf(q), clock.Words(timeout), later, ErrUnavailable)
 		}
 		if !retry.Sleep(ctx, pause) {
 			return ctx.Err()

@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/declare"
 	"warren/metadata/base/bounds"
+	"warren/metadata/base/clock"
 	"warren/metadata/base/retry"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -140,7 +141,7 @@ func (m *Masters) UndeleteQueue(ctx context.Context, plan QueueUndeletion) (info
 		if plan.After.SparedUntil != 0 {
 			text = "queue '%s' expires again after %v without use, once it is empty or the time for undeleting it is over"
 		}
-		out.Warnings = append(out.Warnings, fmt.Sprintf(text, out.Name, time.Duration(expires.Value)*time.Millisecond))
+		out.Warnings = append(out.Warnings, fmt.Sprintf(text, out.Name, clock.Words(time.Duration(expires.Value)*time.Millisecond)))
 	}
 	if state.IsBuffer(out.Name) && !out.Renamed && out.Bindings > 0 {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("queue '%s' is bound again, and grows until you set its shovel or federation link "+

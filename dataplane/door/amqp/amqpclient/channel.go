@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/base/memory/bigcopy"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/codec"
+	"warren/metadata/base/clock"
 )
 
 // maxOutboundBody is the largest message that any version of RabbitMQ accepts.
@@ -252,7 +253,7 @@ func (ch *Channel) roundTripWithin(m codec.Method, room func(body int64) error) 
 			return answer{}, ch.Err()
 		case <-ch.conn.late():
 			ch.beginClose()
-			return answer{}, fmt.Errorf("the broker has not answered %s within %v", m.Name(), ch.conn.timeout)
+			return answer{}, fmt.Errorf("the broker has not answered %s within %s", m.Name(), clock.Words(ch.conn.timeout))
 		}
 	}
 }

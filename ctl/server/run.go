@@ -158,6 +158,9 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.AnchoredF
 	if err = errors.Join(<-loaded, err); err != nil {
 		return broker.NextNothing, err
 	}
+	if n.NextAction() != broker.NextNode {
+		a.recorder.AddStop()
+	}
 	// Resumed says that the node starts again by its own decision, which does not end its maintenance.
 	settings.Resumed = n.NextAction() == broker.NextNode && (settings.Resumed || n.CaughtUp())
 	return n.NextAction(), nil

@@ -22,7 +22,10 @@ func EventsFromChanges(index uint64, at int64, changes []state.Change) []Event {
 		case state.NodeForgotten:
 			w.ofNode(NodeDown, Removed, c.OldNode.Name, "was removed from the cluster")
 		case state.PoliciesChanged:
-			w.policies(c.Vhost, changes)
+			// The policies of an undeleted virtual host return unchanged. The node that undeletes it adds an event of the kind Change.
+			if !slices.ContainsFunc(changes, func(o state.Change) bool { return o.Kind == state.VhostCreated && o.Tombstone != nil }) {
+				w.policies(c.Vhost, changes)
+			}
 		case state.VhostDeleted:
 			w.add(VHostDeleted, c.Vhost, "", "", "virtual host '%s' was deleted", c.Vhost)
 		}
@@ -38,6 +41,14 @@ func EventsFromChanges(index uint64, at int64, changes []state.Change) []Event {
 		}
 	}
 	return w.summarised()
+}
+
+// UnrecordedStop is the event that a node adds itself if it stops in order while no majority can record that. The cluster later takes
+// the node for failed or restarted, and Incidents corrects that by this event.
+func UnrecordedStop(node string, at int64) Event {
+	w := writer{at: at}
+	w.ofNode(NodeDown, Stopped, node, "was stopped")
+	return w.events[0]
 }
 
 // writer collects the events of one command, which has the Raft index index and the time at.

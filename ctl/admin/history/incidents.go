@@ -81,14 +81,17 @@ func (d *draft) nodes() (names []string) {
 
 // away returns the incident's nodes that are not back in service, according to their last events.
 func (d *draft) away() []string {
-	return slices.DeleteFunc(d.nodes(), func(name string) bool {
-		for _, e := range slices.Backward(d.causes) {
-			if e.Node == name {
-				return e.endsAbsence()
-			}
+	return slices.DeleteFunc(d.nodes(), func(name string) bool { return d.lastOf(name).endsAbsence() })
+}
+
+// lastOf returns the newest of the causes that is about a node, or the zero Event.
+func (d *draft) lastOf(node string) Event {
+	for _, e := range slices.Backward(d.causes) {
+		if e.Node == node {
+			return e
 		}
-		return false
-	})
+	}
+	return Event{}
 }
 
 func (e Event) endsAbsence() bool {
@@ -214,7 +217,10 @@ func (g *grouping) addCause(e Event) (taken bool) {
 		g.endConditions(e)
 	case Bridge:
 		key.node = "" // a shovel or link may run again on another node
-	case PolicyChange, VHostDeleted:
+	case VHostDeleted, Change: // each is an incident of its own
+		g.begin(e).causes = []Event{e}
+		return true
+	case PolicyChange:
 		ends, gap = true, groupingWindow
 	case Pause:
 		gap = recordLag
@@ -227,12 +233,20 @@ func (g *grouping) addCause(e Event) (taken bool) {
 		d = g.draftFor(e)
 		g.newest[key] = d
 	}
+	if e.Index > 0 {
+		g.byIndex[e.Index] = d
+	}
+	if d.lastOf(e.Node).Reason == Stopped { // see UnrecordedStop
+		switch e.Reason {
+		case Died, Silent, Stopped: // the cluster has noticed the absence that is known already
+			return true
+		case Restarted:
+			e.Reason = ""
+		}
+	}
 	d.causes, d.Ended = append(d.causes, e), 0
 	if ends && (!d.ofNode() || len(d.away()) == 0) {
 		d.Ended = e.Time
-	}
-	if e.Index > 0 {
-		g.byIndex[e.Index] = d
 	}
 	return true
 }

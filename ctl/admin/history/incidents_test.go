@@ -202,3 +202,34 @@ func TestPolicyIsCreditedOnlyWithItsOwnMoves(t *testing.T) {
 		"2000 "+said+"20 queues are concerned.", "2010 note: 20 queues moved.",
 		"3000 "+said+"30 queues are concerned. 30 queues moved.")
 }
+
+func TestAStopThatNoMajorityRecordedIsNoDeath(t *testing.T) {
+	restarts := becomes("a", state.NodeRunning, state.NodeRunning)
+	restarts[0].Node.Incarnation++
+	for name, later := range map[string][][]state.Change{
+		"declared dead":      {becomes("a", state.NodeRunning, state.NodeDown), becomes("a", state.NodeDown, state.NodeRunning)},
+		"recorded after all": {becomes("a", state.NodeRunning, state.NodeStopped), becomes("a", state.NodeStopped, state.NodeRunning)},
+		"back first":         {nil, restarts},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := night{events: []Event{UnrecordedStop("a", 100_000)}}
+			n.at(129, later[0])
+			n.at(130, later[1])
+			n.at(200, becomes("a", state.NodeRunning, state.NodeDown))
+			n.tells(t, "100 note: a was stopped. Nothing was lost. It was back after 30 seconds.",
+				"200 critical: a died. Nothing was lost. It is not back in service.")
+		})
+	}
+}
+
+func TestEachDeletionAndUndeletionIsAnIncident(t *testing.T) {
+	var n night
+	deletion := []state.Change{{Kind: state.VhostDeleted, Vhost: "shop"}}
+	n.at(1, deletion)
+	n.at(2, []state.Change{{Kind: state.VhostCreated, Vhost: "shop", Tombstone: &state.Tombstone{}}, {Kind: state.PoliciesChanged, Vhost: "shop"}})
+	n.events = append(n.events, Event{Time: 3000, Kind: Change, VHost: "shop", Node: "a", Text: "virtual host 'shop' was undeleted"},
+		Event{Time: 4000, Kind: Change, VHost: "shop", Queue: "q", Node: "a", Text: "queue 'q' was altered"})
+	n.at(5, deletion)
+	n.tells(t, "1 note: Virtual host 'shop' was deleted.", "3 note: Virtual host 'shop' was undeleted.", "4 note: Queue 'q' was altered.",
+		"5 note: Virtual host 'shop' was deleted.")
+}

@@ -25,8 +25,7 @@ func (d *draft) describe(lossNearby bool) {
 		sentences = []string{strings.Join(d.effects(), ", ")}
 	case d.ofNode():
 		sentences = d.describeNodeIncident(lossNearby)
-	case d.Kind == VHostDeleted:
-		d.Ended = 0 // this kind of incident has no end
+	case d.Kind == VHostDeleted, d.Kind == Change:
 		sentences = []string{d.causes[0].Text}
 	case d.Kind == PolicyChange:
 		d.Ended = 0

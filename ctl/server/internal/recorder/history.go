@@ -34,6 +34,18 @@ func (r *Recorder) isAfterStart(at time.Time) bool {
 // Add notes what an operator has done through this node.
 func (r *Recorder) Add(e history.Event) { r.past.Events.Add(e) }
 
+// AddStop notes that the node has stopped in order, unless the metadata say so. Call it before Close, which stores the event.
+func (r *Recorder) AddStop() {
+	countsAsUp := false
+	r.n.View(func(s *state.State) {
+		n, known := s.Node(r.cfg.Node)
+		countsAsUp = known && n.Status.Up()
+	})
+	if countsAsUp && r.n.WasUp() {
+		r.Add(history.UnrecordedStop(r.cfg.Node, r.n.Now().UnixMilli()))
+	}
+}
+
 // AddRemoval notes a purge or a deletion of messages through this node. It may be called before Attach.
 func (r *Recorder) AddRemoval(e removals.Entry) {
 	r.Add(history.Event{Time: e.At.UnixMilli(), Kind: history.Messages, VHost: e.VHost, Queue: e.Queue, Node: r.cfg.Node, Text: e.Text})

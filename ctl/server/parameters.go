@@ -43,6 +43,9 @@ func (a parameterAdmin) setParameter(ctx context.Context, p admin.ParameterChang
 		return a.setVHostLimits(ctx, admin.Limits{Owner: p.VHost, Definition: p.Value})
 	}
 	set, err := check.Parameter(info.Parameter{VHost: p.VHost, Component: p.Component, Name: p.Name, Value: info.JSON(p.Value)})
+	if err == nil && !a.hasSameValue(set) {
+		err = parameter.CheckNoLoop(set.Component, set.Name, set.Value)
+	}
 	if err != nil {
 		return refusal(err)
 	}

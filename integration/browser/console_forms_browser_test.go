@@ -212,7 +212,7 @@ func consoleShowsAdministration(t *testing.T, c *cluster.Cluster, b *browser) {
 	if _, err := clientChannel(t, c, 1, "archiver").Consume("archive", "archiver-1", false, false, false, false, nil); err != nil {
 		t.Fatal(err)
 	}
-	mustAPI(t, c, "PUT", "parameters/shovel/%2F/broken", `{"value":{"src-uri":"amqp://","src-exchange":"absent","dest-uri":"amqp://"}}`)
+	mustAPI(t, c, "PUT", "parameters/shovel/%2F/broken", `{"value":{"src-uri":"amqp://","src-exchange":"absent","dest-uri":"amqp://","dest-queue":"archive"}}`)
 	var channels []struct{ Name string }
 	harness.GetJSON(t, c.HTTPAddress(1)+"/api/channels?sort=consumer_count&sort_reverse=true", &channels)
 	b.showsWell("administration", []string{

@@ -177,6 +177,19 @@ func TestNoPasswords(t *testing.T) {
 	}
 }
 
+func TestOnlyAStoredShovelMayLoop(t *testing.T) {
+	const value = `{"dest-queue":"q","dest-uri":"amqp://","src-queue":"q","src-uri":"amqp://"}`
+	const text = `{"parameters":[{"vhost":"/","name":"round","component":"shovel","value":` + value + `}]}`
+	s := cluster(t)
+	if r := file(t, s, text, Options{}); r.Report.Refused != 1 || !strings.Contains(r.Fault.Error(), "back into it") {
+		t.Errorf("a new loop: %v", printed(&r.Report))
+	}
+	apply(t, s, &state.SetParameter{Vhost: "/", Component: "shovel", Name: "round", Value: value})
+	if r := file(t, s, text, Options{}); r.Report.Refused != 0 {
+		t.Errorf("a stored loop: %v", printed(&r.Report))
+	}
+}
+
 // Whatever a file holds, it is checked to its end.
 func FuzzFile(f *testing.F) {
 	f.Add(tenFaults)

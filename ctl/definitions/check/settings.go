@@ -90,6 +90,11 @@ func (c *checker) parameter(d admin.Definition) error {
 		return err
 	}
 	was, exists := c.s.Parameter(p.VHost, p.Component, p.Name)
+	if !c.o.WithoutMetadata && (!exists || was.Value != set.Value) { // a file may repeat what is stored, as load_definitions does at each start
+		if err := parameter.CheckNoLoop(p.Component, p.Name, set.Value); err != nil {
+			return err
+		}
+	}
 	if err := c.createOrUpdate(set, subject(d), exists, differenceIf(exists && was.Value != set.Value, "value")); err != nil {
 		return err
 	}

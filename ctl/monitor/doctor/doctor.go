@@ -103,7 +103,7 @@ var Kinds = []string{
 	"queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
 	"mqtt_messages_stuck", "mqtt_messages_dropped", "shovels_failing", "links_failing", "link_queues_unread",
 	"standby_behind", "standby_unfit", "certificate", "next_start", "key_files", "log_file", "stray_data",
-	"consumers_stuck", "consumers_blocked", "messages_returning", "messages_expiring", "messages_unroutable",
+	"consumers_stuck", "consumers_blocked", "messages_returning", "messages_expiring", "messages_pushed_out", "messages_unroutable",
 	"queues_growing", "queues_paused", "groups_shared", "confirms_slow",
 	"backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 	"standby", "few_nodes", "low_disk_limit", "guest_user", "no_tls", "checklist_unchecked",

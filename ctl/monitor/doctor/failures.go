@@ -14,7 +14,7 @@ import (
 
 // checkFailingWork finds the queues that have no backlog only because their messages are rejected, dropped or expire.
 func (e *examination) checkFailingWork() {
-	var rejecting, crashing, dropping, expiring subjects
+	var rejecting, crashing, dropping, expiring, overflowing subjects
 	for _, q := range e.Outlook.Queues {
 		f := e.Figures[q.ID]
 		if r := f.Rejections; r != nil && r.Unanswered {
@@ -28,7 +28,16 @@ func (e *examination) checkFailingWork() {
 		if text := why.DescribeExpiry(q, f, e.Now); text != "" {
 			expiring.add(q.Vhost, q.Name, text)
 		}
+		if text := why.DescribePushedOut(q, f); text != "" {
+			overflowing.add(q.Vhost, q.Name, text)
+		}
 	}
+	e.addAbout(overflowing, "queue drops nearly all its messages", "queues drop nearly all their messages", admin.Finding{
+		Kind: "messages_pushed_out", Severity: admin.SeverityNote,
+		Cause: "The queue is at its length limit and has no dead letter exchange, so each new message destroys the oldest one.",
+		Remedy: "If the messages are needed, start consumers, raise the limit, or set overflow to reject-publish. " +
+			"'warren messages list QUEUE --removed any' finds the persistent ones that are still kept.",
+	}, e.whyCommand)
 	e.addAbout(expiring, "queue lets its messages expire unread", "queues let their messages expire unread", admin.Finding{
 		Kind: "messages_expiring", Severity: admin.SeverityNote,
 		Cause: "Nobody has consumed from the queue since its master began, and what expires there is destroyed.",

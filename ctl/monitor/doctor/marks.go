@@ -35,6 +35,7 @@ var markings = map[string]marking{
 	"consumers_blocked":      {admin.MarkAttention, "consumer blocked"},
 	"messages_returning":     {admin.MarkAttention, "messages return"},
 	"messages_expiring":      {admin.MarkAttention, "expires unread"},
+	"messages_pushed_out":    {admin.MarkAttention, "drops unread"},
 	"queues_growing":         {admin.MarkAttention, "backlog"},
 	"groups_await_backlog":   {admin.MarkAttention, "waits for backlog"},
 	"groups_shared":          {admin.MarkAttention, "keys share groups"},

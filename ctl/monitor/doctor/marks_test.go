@@ -48,6 +48,12 @@ func TestQueuesAreMarkedByTheDoctorsFindings(t *testing.T) {
 		}
 	}
 	expired, recently := info.Discards{Expired: 3}, counts(time.Minute, nil)
+	// full is a queue at its limit with these rates a second.
+	full := func(o info.Overflow, dropped, delivered float64) func(*Facts) {
+		stats := info.Messages{Rates: make([]float64, info.NumOperations)}
+		stats.Rates[info.Delivered] = delivered
+		return figures(info.Figures{Overflow: &o, FailureRates: &info.FailureRates{Dropped: dropped}, MessageStats: stats})
+	}
 	for name, tc := range map[string]struct {
 		change func(*Facts)
 		want   string
@@ -59,15 +65,21 @@ func TestQueuesAreMarkedByTheDoctorsFindings(t *testing.T) {
 			q := f.Outlook.Queues[0]
 			q.Members, q.Durable = q.Members[:1], true
 		}, ""},
-		"rejecting":      {figures(info.Figures{Rejections: &info.Rejections{}}), "bad warning consumers_failing"},
-		"stuck":          {stuck(false), "warn note consumers_stuck"},
-		"holds a batch":  {stuck(true), "off note consumers_stuck"},
-		"expiring":       {figures(info.Figures{Discarded: expired, MessageStats: recently}), "warn note messages_expiring"},
-		"expired once":   {figures(info.Figures{Discarded: expired, MessageStats: counts(2*time.Hour, nil)}), ""},
-		"has a consumer": {figures(info.Figures{Discarded: expired, MessageStats: recently, Consumers: 1}), ""},
-		"is polled":      {figures(info.Figures{Discarded: expired, MessageStats: counts(0, map[info.Operation]uint64{info.GetNoAck: 1})}), ""},
-		"delays":         {figures(info.Figures{Discarded: info.Discards{Expired: 3, DeadLettered: 3}, MessageStats: recently}), ""},
-		"parks":          {figures(info.Figures{Discarded: expired, Messages: 1, ConsumerProgress: &info.ConsumerProgress{Death: "rejected"}}), ""},
+		"rejecting":         {figures(info.Figures{Rejections: &info.Rejections{}}), "bad warning consumers_failing"},
+		"stuck":             {stuck(false), "warn note consumers_stuck"},
+		"holds a batch":     {stuck(true), "off note consumers_stuck"},
+		"expiring":          {figures(info.Figures{Discarded: expired, MessageStats: recently}), "warn note messages_expiring"},
+		"pushes out":        {full(info.Overflow{}, 10, 0), "warn note messages_pushed_out"},
+		"delivers a tenth":  {full(info.Overflow{}, 9, 1), "warn note messages_pushed_out"},
+		"delivers half":     {full(info.Overflow{}, 5, 5), ""},
+		"full and idle":     {full(info.Overflow{}, 0, 0), ""},
+		"full and refusing": {full(info.Overflow{Refuses: true}, 10, 0), ""},
+		"full with letters": {full(info.Overflow{Lettered: true}, 10, 0), ""},
+		"expired once":      {figures(info.Figures{Discarded: expired, MessageStats: counts(2*time.Hour, nil)}), ""},
+		"has a consumer":    {figures(info.Figures{Discarded: expired, MessageStats: recently, Consumers: 1}), ""},
+		"is polled":         {figures(info.Figures{Discarded: expired, MessageStats: counts(0, map[info.Operation]uint64{info.GetNoAck: 1})}), ""},
+		"delays":            {figures(info.Figures{Discarded: info.Discards{Expired: 3, DeadLettered: 3}, MessageStats: recently}), ""},
+		"parks":             {figures(info.Figures{Discarded: expired, Messages: 1, ConsumerProgress: &info.ConsumerProgress{Death: "rejected"}}), ""},
 	} {
 		f := healthy()
 		tc.change(&f)

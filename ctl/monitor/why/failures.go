@@ -62,12 +62,33 @@ func DescribeExpiry(q *state.Queue, f info.Figures, now time.Time) string {
 	consumed := f.Consumers > 0 || f.MessageStats.Count(info.Acked, info.DeliveredNoAck, info.GetNoAck) > 0
 	destroys := f.Discarded.Expired > 0 && f.Discarded.DeadLettered == 0
 	inUse := f.Messages > 0 || now.Sub(f.MessageStats.Since.Time()) < reportExpiryFor
-	parks := f.ConsumerProgress != nil && f.ConsumerProgress.IsParkingQueue()                        // the queue is meant to keep dead letters
-	ownUse := state.IsHoldingQueue(q.Name) || state.IsSessionQueue(q.Name) || state.IsBuffer(q.Name) // the broker's own queues
-	if consumed || !destroys || !inUse || parks || ownUse {
+	if consumed || !destroys || !inUse || discardsByDesign(q, f) {
 		return ""
 	}
 	return fmt.Sprintf("has no consumer and no dead letter exchange: %s expired, and none was consumed", counted(f.Discarded.Expired, "message"))
+}
+
+// DescribePushedOut describes a queue whose length limit destroys at least nine messages in ten at present. The caller puts the queue's
+// name before the text. It returns "" for other queues, and for those whose limit is meant to clear old messages away.
+func DescribePushedOut(q *state.Queue, f info.Figures) string {
+	destroys := f.Overflow != nil && !f.Overflow.Refuses && !f.Overflow.Lettered
+	if !destroys || f.FailureRates == nil || f.FailureRates.Dropped == 0 || discardsByDesign(q, f) {
+		return ""
+	}
+	if delivered := f.MessageStats.Rate(info.Delivered, info.DeliveredNoAck, info.GetOK, info.GetNoAck); f.FailureRates.Dropped < 9*delivered {
+		return ""
+	}
+	consumers := "no consumer"
+	if f.Consumers > 0 {
+		consumers = "too few consumers"
+	}
+	return fmt.Sprintf("is full and has %s: its length limit has dropped %s", consumers, counted(f.Discarded.OverLength, "message"))
+}
+
+// discardsByDesign reports whether a queue is meant to keep dead letters for a while, or is one of the broker's own queues.
+func discardsByDesign(q *state.Queue, f info.Figures) bool {
+	parks := f.ConsumerProgress != nil && f.ConsumerProgress.IsParkingQueue()
+	return parks || state.IsHoldingQueue(q.Name) || state.IsSessionQueue(q.Name) || state.IsBuffer(q.Name)
 }
 
 // DescribeDroppedLetters says why a queue's dead letters are dropped. The caller puts a subject such as "its dead letters" before the text.

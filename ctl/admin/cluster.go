@@ -143,8 +143,10 @@ type NodeStatus struct {
 
 	Goroutines  uint64 `msgpack:"goroutines"`
 	Connections uint64 `msgpack:"connections"`
-	Queues      uint64 `msgpack:"queues"`
-	VHosts      uint64 `msgpack:"vhosts"`
+	// Clients is Connections without those from within the node, as of shovels. It is nil if the node's version does not report it.
+	Clients *uint64 `msgpack:"clients,omitempty"`
+	Queues  uint64  `msgpack:"queues"`
+	VHosts  uint64  `msgpack:"vhosts"`
 
 	Listeners []info.Listener `msgpack:"listeners"`
 

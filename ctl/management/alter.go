@@ -105,9 +105,8 @@ func (r *request) mayDeadLetterTo(exchange *string) error {
 	if exchange == nil {
 		return nil
 	}
-	write := door.PermissionQuery{Kind: door.KindExchange, VHost: r.path["vhost"], Permission: rights.Write, Name: *exchange}
-	if r.principal.Check(write) != nil {
-		return unauthorised("Access refused.")
+	if err := r.checkPermission(door.KindExchange, rights.Write, *exchange); err != nil {
+		return err
 	}
 	return r.checkQueuePermission(rights.Read, r.path["name"])
 }

@@ -23,8 +23,8 @@ func (r *request) withChannel(f func(*amqpclient.Channel) error) error {
 
 // withChannelAs is withChannel with further client properties for the connection.
 func (r *request) withChannelAs(properties door.Table, f func(*amqpclient.Channel) error) error {
-	if !r.principal.MayEnter(r.path["vhost"]) { // an administrator can reach this point without permissions in the vhost
-		return unauthorised("Access refused.")
+	if err := r.checkEntry(r.path["vhost"]); err != nil {
+		return err
 	}
 	login := r.principal.User()
 	login.HomeNode = r.homeNode // the node on which new queues count as declared

@@ -25,6 +25,7 @@ type connection struct {
 	SSL         bool   `json:"ssl"`
 	tlsFacts
 	ProvidedName string `json:"user_provided_name,omitempty"` // the client's property connection_name
+	ShownName    string `json:"warren_shown_name"`            // ProvidedName, or else Name; for ?sort=
 	CreatedBy    string `json:"user_who_performed_action"`
 	erlangProcessStats
 	// Rates over the last few seconds. Until samples exist, they are averages since the connection was opened.
@@ -62,6 +63,7 @@ func describeConnection(c info.Connection) connection {
 			out.ProvidedName = p.Value.Text
 		}
 	}
+	out.ShownName = cmp.Or(out.ProvidedName, out.Name)
 	return out
 }
 
@@ -98,7 +100,8 @@ func (r *request) listConnectionsThat(keep func(info.Connection) bool) (any, err
 	all, err := r.connections(keep)
 	return list[connection]{
 		all: all, name: func(c *connection) string { return c.Name }, alias: alias, sample: sampleRows(r, (*connection).subject),
-		complete: r.fillRecentRates, known: []string{"name", "user", "vhost", "node", "state", "channels", "user_provided_name", "connected_at"},
+		complete: r.fillRecentRates,
+		known:    []string{"name", "user", "vhost", "node", "state", "channels", "user_provided_name", "warren_shown_name", "connected_at"},
 	}, err
 }
 
@@ -256,12 +259,23 @@ func (r *request) channels(keep func(info.Channel) bool) (all []channel, err err
 	return all, err
 }
 
+// listChannelsThat responds with the channels for which keep is true. With ?match_provided_name=true, the name filter also matches the
+// name that a client has given its connection.
 func (r *request) listChannelsThat(keep func(info.Channel) bool) (any, error) {
+	provided, err := queryFlag(r.URL.Query(), "match_provided_name")
+	if err != nil {
+		return nil, err
+	}
 	all, err := r.channels(keep)
-	return list[channel]{
+	out := list[channel]{
 		all: all, name: func(c *channel) string { return c.Name }, sample: sampleRows(r, (*channel).subject),
 		extend: r.addClientNames, extension: "warren_client_name",
-	}, err
+	}
+	if provided && err == nil {
+		out.alias, out.extend = func(c *channel) string { return c.ClientName }, nil
+		err = r.addClientNames(all)
+	}
+	return out, err
 }
 
 // addClientNames gives each channel the name that its client has given to the connection.

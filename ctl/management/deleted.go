@@ -14,8 +14,14 @@ import (
 // deletedAnswer is the answer of listDeleted.
 type deletedAnswer struct {
 	// KeepSeconds is how long a deletion that is made now can be undone; 0 if it cannot.
-	KeepSeconds float64              `json:"keep_seconds"`
-	Items       []info.DeletedObject `json:"items"`
+	KeepSeconds float64      `json:"keep_seconds"`
+	Items       []deletedRow `json:"items"`
+}
+
+type deletedRow struct {
+	info.DeletedObject
+	// Permitted says that the user has the permission to undelete and to destroy the object.
+	Permitted bool `json:"permitted"`
 }
 
 func (r *request) listDeleted() (any, error) {
@@ -24,7 +30,12 @@ func (r *request) listDeleted() (any, error) {
 		return nil, err
 	}
 	items, err := admin.ListDeleted.All(r.Context(), r.node(), admin.DeletedSelector{VHost: r.URL.Query().Get("vhost")})
-	return deletedAnswer{KeepSeconds: keep.Seconds(), Items: append([]info.DeletedObject{}, items...)}, err
+	rows := make([]deletedRow, len(items))
+	for i, d := range items {
+		configure := door.PermissionQuery{Kind: door.KindQueue, VHost: d.VHost, Permission: rights.Configure, Name: d.Name}
+		rows[i] = deletedRow{d, d.Kind == info.DeletedVHost || r.check(configure) == nil} // only administrators see virtual hosts
+	}
+	return deletedAnswer{KeepSeconds: keep.Seconds(), Items: rows}, err
 }
 
 // deletedChoice reads which deletions the request is about, and checks that the user may configure the queue, if it names one.

@@ -21,6 +21,9 @@ func clusterEndpoints() []endpoint {
 		{"overview", []method{get(user, "totals, versions and listeners of the cluster", (*request).overview)}},
 		{"live", []method{get(user, "the answers to several paths, and again when they change: ?get=PATH&every=SECONDS", (*request).live)}},
 		{"whoami", []method{get(user, "the user's name and tags", (*request).whoAmI)}},
+		{"access", []method{get(user, "the virtual hosts whose objects the user sees, does not see, and may declare", (*request).getAccess)}},
+		{"access/queues/{vhost}/{name}", []method{get(inVHost, "the user's permissions for a queue", (*request).getQueueAccess)}},
+		{"access/exchanges/{vhost}/{name}", []method{get(inVHost, "the user's permissions for an exchange", (*request).getExchangeAccess)}},
 		{"cluster-name", []method{
 			get(user, "the cluster's name", (*request).getClusterName), put(admins, "set it", (*request).setClusterName),
 		}},

@@ -54,6 +54,13 @@ func unauthorised(reason string) *fault {
 	return &fault{status: http.StatusUnauthorized, kind: "not_authorised", reason: reason}
 }
 
+// accessRefused is unauthorised with RabbitMQ's reason, and a detail that names the missing right.
+func accessRefused(detail string) *fault {
+	f := unauthorised("Access refused.")
+	f.more = map[string]any{"detail": detail}
+	return f
+}
+
 // faultOf turns any error into an answer.
 func faultOf(err error) *fault {
 	var f *fault
@@ -102,9 +109,7 @@ func exceptionFault(e *door.Error) *fault {
 	text := e.Text
 	switch e.Code {
 	case door.AccessRefused:
-		f := unauthorised("Access refused.")
-		f.more = map[string]any{"detail": text}
-		return f
+		return accessRefused(text)
 	case door.NotFound:
 		return missing(text)
 	case door.InternalError, door.ConnectionForced:

@@ -57,6 +57,9 @@ type nodeFigures struct {
 	NetTickTime   int    `json:"net_ticktime"`
 	Masters       uint64 `json:"warren_masters"` // queue masters; a drain moves those that have a synchronised mirror
 
+	// Connections counts the clients. The churn also counts the connections that the node's shovels and links make to the node itself.
+	Connections *uint64 `json:"warren_connections"` // null if the node does not report it
+
 	MemoryPlan *admin.MemoryPlan `json:"warren_memory,omitempty"`
 	// DiskReclaimable is the disk space of removed messages, in bytes, that has yet to be freed during a disk alarm.
 	DiskReclaimable uint64      `json:"warren_disk_reclaimable,omitempty"`
@@ -217,7 +220,7 @@ func describeNode(n info.Node, statuses map[string]admin.NodeStatus) node {
 	out.MemLimit, out.MemUsed, out.DiskFreeLimit, out.DiskFree = s.MemoryLimit, s.MemoryTotal, s.DiskFreeLimit, s.KnownDiskFree()
 	out.MemAlarm, out.DiskFreeAlarm = slices.Contains(s.AlarmResources, "memory"), slices.Contains(s.AlarmResources, "disk")
 	out.MemoryPlan, out.DiskReclaimable, out.Kept = s.MemoryPlan, s.DiskReclaimable, s.Kept
-	out.ProcUsed, out.ProcTotal = s.Goroutines, 1<<20
+	out.ProcUsed, out.ProcTotal, out.Connections = s.Goroutines, 1<<20, s.Clients
 	out.Applications = append(out.Applications, application{"rabbit", "Warren", s.Version})
 	for _, m := range s.AuthMechanisms {
 		out.AuthMechanisms = append(out.AuthMechanisms, feature{m, "SASL " + m + " authentication mechanism", true})

@@ -113,8 +113,11 @@ func (r *request) reauthorise() error {
 	}
 	r.actAs(now)
 	// right.tag is the tag that the route requires, and right.vhost says whether it also requires access to the path's virtual host.
-	if vhost, inVHost := r.path["vhost"]; !has(now.Tags(), r.right.tag()) || inVHost && r.right.vhost() && !r.mayAccessVHost(vhost) {
-		return unauthorised("Access refused.")
+	if !has(now.Tags(), r.right.tag()) {
+		return accessRefused(fmt.Sprintf("user '%s' lacks the tag %s", r.user.Name, r.right.tag()))
+	}
+	if vhost, inVHost := r.path["vhost"]; inVHost && r.right.vhost() && !now.Has(rights.Administrator) {
+		return r.checkEntry(vhost)
 	}
 	return nil
 }
@@ -202,17 +205,6 @@ func (r *request) loadVisible(all bool) error {
 		}
 	}
 	return r.Context().Err()
-}
-
-// checkQueuePermission checks the user's permission for a queue in the path's virtual host. It is for handlers that use no AMQP connection, which would
-// check that itself.
-func (r *request) checkQueuePermission(permission, queue string) error {
-	vhost := r.path["vhost"]
-	question := door.PermissionQuery{Kind: door.KindQueue, VHost: vhost, Permission: permission, Name: queue}
-	if !r.principal.MayEnter(vhost) || r.principal.Check(question) != nil {
-		return unauthorised("Access refused.")
-	}
-	return nil
 }
 
 // wholeNumber parses an integer from least to most. The error's text is meant to follow the parameter's name.

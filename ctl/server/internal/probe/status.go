@@ -36,7 +36,7 @@ func (p *Prober) Status(context.Context, admin.None) (admin.NodeStatus, error) {
 		},
 		Processors: used.Processors, UnreachableAfter: p.cfg.Config.Timing.UnreachableAfter,
 		AuthMechanisms: p.cfg.Config.AuthMechanisms,
-		Goroutines:     used.Goroutines, Connections: p.connections(), Listeners: p.Listeners(),
+		Goroutines:     used.Goroutines, Listeners: p.Listeners(),
 	}
 	s.ConfigFiles, s.Knowledge = p.cfg.ConfigFiles, p.Visibility()
 	s.LogFiles, s.MQTT = p.cfg.LogFiles, p.mqttStatus()
@@ -45,6 +45,7 @@ func (p *Prober) Status(context.Context, admin.None) (admin.NodeStatus, error) {
 	if p.cfg.LogFaults != nil {
 		s.LogFaults = p.cfg.LogFaults()
 	}
+	s.Connections, s.Clients = p.connections()
 	s.LimitedConnections, s.LimitedUsers = p.limitedConnections(), p.limitedUsers()
 	p.n.View(func(st *state.State) {
 		s.VHosts, s.Queues = uint64(len(st.Vhosts())), uint64(len(st.Queues()))
@@ -113,13 +114,21 @@ func (p *Prober) RabbitVersion() string {
 	return cmp.Or(p.cfg.Config.Product.Version, amqp.DefaultProduct().Version)
 }
 
-// connections is how many clients are connected to this node.
-func (p *Prober) connections() uint64 {
+// connections counts all connections to this node, and those of clients. The others are made by the node's own shovels, federation links
+// and HTTP API.
+func (p *Prober) connections() (all uint64, clients *uint64) {
+	clients = new(uint64)
 	s := p.n.Clients.Server()
 	if s == nil {
-		return 0
+		return 0, clients
 	}
-	return uint64(len(s.Connections()))
+	for _, c := range s.Connections() {
+		all++
+		if !c.User.System && !c.User.ByHTTP {
+			*clients++
+		}
+	}
+	return all, clients
 }
 
 func describeMemoryLimit(l config.Limit) string {

@@ -77,6 +77,18 @@ func (p *Principal) MayEnter(vhost string) bool {
 	return p.Check(door.PermissionQuery{Kind: door.KindVHost, VHost: vhost}) == nil
 }
 
+// MayConfigureSomething reports whether the user may enter a virtual host, and may be able to declare something there. Only the
+// permissions of the cluster's own users are known to allow no name at all.
+func (p *Principal) MayConfigureSomething(vhost string) bool {
+	if !p.IsInternal() {
+		return p.MayEnter(vhost)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	configure := p.permissionsIn(vhost).resources[Configure]
+	return configure != nil && configure.text != "" && configure.text != "^$"
+}
+
 func (p *Principal) allows(q door.PermissionQuery) bool {
 	if !p.IsInternal() {
 		return p.user.System || p.user.Rights.Allows(q) && !p.user.Ended() // the login may end while an external service is being asked

@@ -197,17 +197,11 @@ func (s scene) policymakerSeesOnlyOwnShovel() {
 		s.put("parameters/shovel/"+path, `{"value":{"src-uri":"amqp://","src-exchange":"`+exchange+`","dest-uri":"amqp://","dest-queue":"jobs"}}`)
 		defer mustAPI(s.t, s.c, "DELETE", "parameters/shovel/"+path, "")
 	}
-	changeUser := func(name, password string) {
-		s.click("Sign out")
-		s.set("name", name, "password", password)
-		s.click("Sign in")
-		s.ready()
-	}
 	s.run(`window.leaked = false; new MutationObserver(() => {
 		leaked ||= /maker.*Sign out/.test(document.querySelector('.side')?.textContent) && !!document.querySelector('.side option[value=shop]');
 	}).observe(document.body, { childList: true, subtree: true })`)
-	changeUser("maker", "secret")
-	defer changeUser("guest", "guest")
+	s.changeUser("maker", "secret")
+	defer s.changeUser("guest", "guest")
 	s.open("shovels")
 	s.sees("no exchange 'absent'")
 	s.lacks("hidden")

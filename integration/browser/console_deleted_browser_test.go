@@ -2,6 +2,58 @@
 
 package browser
 
+import (
+	"fmt"
+	"syscall"
+	"testing"
+
+	"warren/integration/cluster"
+)
+
+// TestConsoleSaysWhenADeletionEnds watches Deleted while the disk gets short, and while the keeping time ends under an open dialog.
+func TestConsoleSaysWhenADeletionEnds(t *testing.T) {
+	c := cluster.Start(t, 1)
+	s := scene{startBrowser(t, c.HTTPAddress(1)+"/"), t, c}
+	s.signIn("guest", "guest")
+	s.queue("squeezed", 3)
+	s.put("queues/%2F/idle", `{"durable":true,"arguments":{"x-expires":3600000}}`)
+	for _, name := range []string{"squeezed", "idle"} {
+		mustAPI(t, c, "DELETE", "queues/%2F/"+name, "")
+	}
+	s.open("deleted")
+	s.clickInRow("idle", "Undelete")
+	s.submit("Undelete")
+	s.sees("idle is back", " 1 h")
+
+	s.lists("main tbody td.number", "3", "1")
+	var disk syscall.Statfs_t
+	if err := syscall.Statfs(c.DataDir(1), &disk); err != nil {
+		t.Fatal(err)
+	}
+	// The limit is above the free space, and below the disk's size. A limit that no deletion can meet would leave the queue alone.
+	c.Ctl(1, "set_disk_free_limit", fmt.Sprint((disk.Blocks-1)*uint64(disk.Bsize)))
+	s.lists("main tbody td.number", "0", "none")
+	s.fits("deleted-disk-short")
+	s.clickInRow("squeezed", "Undelete")
+	s.sees("Messages are missing, because no complete copy is left.")
+	s.click("Cancel")
+	s.clean("a short disk")
+
+	c.StopNode(1)
+	c.Configure(1, "warren.keep_deleted = 4s\n")
+	c.StartNode(1)
+	s.queue("brief", 1)
+	s.sees("are kept for 4 s")
+	mustAPI(t, c, "DELETE", "queues/%2F/brief", "")
+	s.open("queues")
+	s.open("deleted")
+	s.clickInRow("brief", "Undelete")
+	s.wait("the row is gone", `!document.querySelector('main tbody')?.textContent.includes('brief')`)
+	s.click("Undelete")
+	s.sees("It is no longer kept")
+	s.clean("the end of the keeping time", "404", "ERR_", "503")
+}
+
 // deletionsAreUndone deletes a queue and a virtual host, and brings both back.
 func (s scene) deletionsAreUndone() {
 	s.queue("mistaken", 3)

@@ -52,7 +52,10 @@ class App extends HTMLElement {
       this.refused = detail ?? this.refused;
       this.paint();
     });
-    addEventListener('hashchange', () => { this.menu = false; this.paint(); });
+    addEventListener('hashchange', ({ newURL }) => {
+      if (newURL) this.menu = false; // a choice that only amends the address, such as that of a virtual host, leaves the menu open
+      this.paint();
+    });
     this.start();
   }
 
@@ -63,7 +66,7 @@ class App extends HTMLElement {
       this.user = await signOn.finish() ?? (api.isSignedIn() ? await api.get('whoami') : undefined);
       if (!this.user && (await ways)?.proxy) this.user = await api.signInByProxy();
     } catch (error) {
-      this.refused = (arrived || (await ways)?.proxy) && tokenRefusals[error.message] || error.message;
+      this.refused = (arrived || (await ways)?.proxy) && tokenRefusals[error.message] || (error.message === 'Login failed' ? this.refused : error.message);
     }
     this.ways = await ways;
     this.paint();

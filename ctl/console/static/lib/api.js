@@ -42,6 +42,7 @@ export const isSignedIn = () => login !== null;
 export const onSignedOut = (f, options) => signedOut.addEventListener('out', f, options);
 export const onNewToken = (f) => signedOut.addEventListener('token', f);
 export const usesToken = () => !!login?.startsWith('Bearer ');
+export const usesPassword = () => !usesToken() && login !== BY_PROXY;
 
 // beforeRequests names what each request waits for.
 export const beforeRequests = (f) => { prepare = f; };
@@ -74,7 +75,7 @@ export function signOut(reason) {
 }
 
 // The clock is read again and again, since one long timer stands still while the machine sleeps.
-setInterval(() => Date.now() > (sessionStorage.getItem(ENDS) ?? Infinity) && signOut(), 1000);
+setInterval(() => Date.now() > (sessionStorage.getItem(ENDS) ?? Infinity) && signOut('Your session has expired. Sign in again.'), 1000);
 
 export const refusal = (status, reason) => new Refusal(status, reason);
 
@@ -127,7 +128,7 @@ export const proxyMayRenew = (status, said) => login === BY_PROXY && refusesLogi
 
 // refused is the error for an answer that is no success. Who cannot log in any more is signed out; who lacks a right is not.
 export function refused(status, said) {
-  if (refusesLogin(status, said)) signOut();
+  if (refusesLogin(status, said) && login !== null) signOut('The node no longer accepts your sign-in, as after a change of your password or your user. Sign in again.');
   const refusal = new Refusal(status, inWords(String(said?.reason ?? said?.error ?? `The node answered with the status ${status}.`)));
   if (status === 401 && said?.detail) refusal.message = `Access refused: ${said.detail}.`; // the detail names the missing right
   if (status === 409 && said?.error === 'unaccepted_loss') refusal.effects = said.effects;

@@ -1,5 +1,6 @@
 // ListView is a screen with one long list, which the server filters, sorts and cuts into pages. The address has all of it.
 
+import { access, notShown, partlyShown } from './access.js';
 import * as api from './api.js';
 import { chosen, inVHost, remember } from './choices.js';
 import { check, dialog } from './dialog.js';
@@ -13,18 +14,19 @@ const pageSize = 100;
 
 export class ListView extends View {
   // A list has: title, word (of one row), from(where) (the path in the API), fields (columns that it needs of the API), columns(data),
-  // key(row), first (the order if the address has none: {by, down}), nothing (what is shown if there are no rows at all), beside(where) (what
+  // key(row), first (the order if the address has none: {by, down}), nothing(place) (what is shown if there are no rows at all; place words the chosen virtual host), beside(where) (what
   // else it asks for), choosable (whether the user may choose its columns, of which the optional ones are hidden at first), filter (a switch that the
-  // address keeps: its name there, its label, and what is shown if it leaves no row).
+  // address keeps: its name there, its label, and what is shown if it leaves no row), rowsAre (what the rows are called, if permissions in virtual
+  // hosts decide which of them the user sees).
   asks(where) {
     const { name, regex, page = 1, sort = this.first?.by, down = this.first?.down ? 'true' : '' } = where.query;
     return {
       rows: this.from(where) + api.query({ page, page_size: pageSize, name, use_regex: regex === 'true', sort, sort_reverse: down === 'true', columns: this.fields?.join(), ...this.more?.(where) }),
-      ...this.beside?.(where),
+      access: this.rowsAre && access, ...this.beside?.(where),
     };
   }
 
-  read = ({ rows, ...beside }) => ({ ...rows, beside });
+  read = ({ rows, ...beside }) => ({ ...rows, beside, access: beside.access });
 
   // recover goes to the first page if there are fewer pages than there were.
   recover({ status }) {
@@ -40,10 +42,12 @@ export class ListView extends View {
       ? table(this.shown(data), data.items, { key: this.key, sorted, onSort, label: this.title })
       : data.warren_incomplete ? empty(`No ${this.word} is known`, null)
       : this.filtered(query) ? empty(this.filter.nothing, null)
-      : query.name ? nothingFound(this.word, query) : inVHost() ? empty(`There is no ${this.word}${inVHost()}`, null) : this.nothing();
+      : query.name ? nothingFound(this.word, query)
+      : (data.access && notShown(data.access, this.rowsAre)) || this.nothing(inVHost());
     return [
       head(this.title, { about: this.about?.(data), actions: this.actions?.(data) }),
       data.warren_incomplete && notice('warn', data.warren_incomplete),
+      data.access && data.total_count > 0 && partlyShown(data.access, this.rowsAre),
       this.above?.(data),
       panel(null, {}, (data.total_count > 0 || query.name || this.filtered(query)) && this.bar(data, query), body),
     ];

@@ -3,6 +3,16 @@
 /** @type {[RegExp, string][]} applied in this order */
 const wordings = [
   [/^Validation failed\s+/, ''],
+  [/^vhost_not_found$/, 'The virtual host does not exist. It may have been deleted.'],
+  [/^Not Found$/, 'It does not exist. It may have been deleted.'],
+  [/^(?:not_json|failed_to_parse_json)$/, 'This is not valid JSON.'],
+  [/^tags_not_present$/, 'The tags are missing.'],
+  [/^User not authorised to access virtual host$/, 'This virtual host is not shown to you, because you have no permissions in it.'],
+  [/^Not monitor user$/, 'You lack the tag monitoring. An administrator can add it.'],
+  [/^Not (administrator|policymaker)(?: user)?$/, 'You lack the tag $1. An administrator can add it.'],
+  [/invalid message: \{unacceptable_type_in_header,"(\w+)",\w+\}/, 'The header $1 must be a list of routing keys, such as ["orders"].'],
+  [/\{leftover_string,".*"\}|no_integer/, 'it must be a whole number of milliseconds'],
+  [/\{invalid_stream_offset_arg,\{\w+,(.*)\}\}/, '$1 is no offset of a stream'],
   [/^invalid arg '([^']+)' for queue '.*' in vhost '.*' of queue type rabbit_(\w+?)_queue$/s, '$1 does not apply to a $2 queue'],
   [/^invalid arg '([^']+)' for queue '.*' in vhost '.*?': /s, '$1: '],
   [/\{value_zero,(-?\d+)\}/g, 'it must be more than $1'],

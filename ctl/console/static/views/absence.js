@@ -7,9 +7,14 @@ import { finding } from './findings.js';
 
 /** @typedef {import('./findings.js').Finding} Finding */
 
-/** @param {{kind: string, time: string} | undefined} last the newest start or end of the node that is recorded */
-function since(last) {
-  if (last?.kind !== 'node_down') return 'The cluster has not recorded its end. It does so only while it has a majority.';
+/**
+ * @param {{kind: string, time: string} | undefined} last the newest start or end of the node that is recorded
+ * @param {Finding[]} findings
+ */
+function since(last, findings) {
+  if (last?.kind !== 'node_down') {
+    return findings.some((f) => f.kind === 'no_majority') ? 'The cluster has not recorded its end. It does so only while it has a majority.' : 'Its end is not recorded yet.';
+  }
   const at = Date.parse(last.time);
   return `Since ${date(at)}, ${time(at)}: for ${duration((Date.now() - at) / 1000)}.`;
 }
@@ -22,7 +27,7 @@ export function absence({ node, last, diagnosis }, state) {
   const waiting = diagnosis.findings.filter((f) => f.severity !== 'note' && /^(no_majority|majority_endangered|queues_)/.test(f.kind));
   return [
     state,
-    panel('While it is away', { about: [since(last), ' ', link('#/history', 'History')] }, waiting.length > 0
+    panel('While it is away', { about: [since(last, diagnosis.findings), ' ', link('#/history', 'History')] }, waiting.length > 0
       ? h('ul', { class: 'troubles', 'aria-label': 'What waits' }, waiting.map((f) => finding(f, true)))
       : inside(h('p', { class: 'second small' }, 'No queue waits for it.'))),
     panel('If it does not come back', {}, inside(h('div', { class: 'stack small' },

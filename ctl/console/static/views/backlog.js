@@ -19,7 +19,7 @@ import { close } from './clients.js';
 const findingOfCause = {
   paused: 'queues_paused', stuck_consumer: 'consumers_stuck', blocked_consumer: 'consumers_blocked', returning: 'messages_returning',
   no_consumer: 'queues_growing', busy: 'queues_growing', rejecting: 'consumers_failing', dead_letters_dropped: 'dead_letters_dropped',
-  expiring: 'messages_expiring', disk: 'disk_slow', link: 'link_slow', processor: 'processor_throttled',
+  expiring: 'messages_expiring', full: 'messages_pushed_out', disk: 'disk_slow', link: 'link_slow', processor: 'processor_throttled',
 };
 
 /**

@@ -27,14 +27,14 @@ const columns = (end, changed) => [
   end,
   { head: 'Routing key', cell: (b) => [b.routing_key ? h('code', {}, b.routing_key) : h('span', { class: 'zero' }, 'none'), h('div', { class: 'only-s' }, argumentLines(b))] },
   { head: 'Arguments', from: 's', cell: argumentsOf },
-  { head: '', cell: (b) => b.source !== '' && button('Remove', () => unbind(b, changed), 'plain danger'), tight: true },
+  { head: '', cell: (b) => changed && b.source !== '' && button('Remove', () => unbind(b, changed), 'plain danger'), tight: true },
 ];
 
 const key = (b) => [b.source, b.destination_type, b.destination, b.properties_key].join('\n');
 
-// bindingsTo lists what comes to a queue (kind q) or an exchange (kind e).
+// bindingsTo lists what comes to a queue (kind q) or an exchange (kind e). changed is false, also in bindingsFrom, if the user may not bind it.
 export function bindingsTo(kind, thing, bindings, changed) {
-  const add = button('Bind to an exchange', () => bind({ vhost: thing.vhost, kind, destination: thing.name }, changed));
+  const add = changed && button('Bind to an exchange', () => bind({ vhost: thing.vhost, kind, destination: thing.name }, changed));
   return panel('Messages come from', { actions: add }, bindings?.length > 0
     ? table(columns({ head: 'Exchange', cell: (b) => exchangeLink(b.vhost, b.source), class: 'name' }, changed), bindings, { key, label: 'Bindings' })
     : bindings && empty('No exchange is bound to it', null));
@@ -42,7 +42,7 @@ export function bindingsTo(kind, thing, bindings, changed) {
 
 // bindingsFrom lists where an exchange routes messages to.
 export function bindingsFrom(exchange, bindings, changed) {
-  const add = button('Bind a queue or exchange', () => bind({ vhost: exchange.vhost, source: exchange.name }, changed));
+  const add = changed && button('Bind a queue or exchange', () => bind({ vhost: exchange.vhost, source: exchange.name }, changed));
   return panel('Messages go to', { actions: exchange.name !== '' && add }, bindings.length > 0
     ? table(columns({ head: 'Queue or exchange', cell: (b) => [endLink(b), b.destination_type === 'exchange' && h('small', {}, 'exchange')], class: 'name' }, changed), bindings, { key, label: 'Bindings' })
     : empty('Nothing is bound to it', 'Messages that are published here reach no queue.'));

@@ -15,18 +15,25 @@ import { figure, speed } from './queues.js';
 const stateKinds = { running: 'ok', blocked: 'warn', closing: 'off' };
 const clientName = (c) => [link(to(['connections', c.name]), c.user_provided_name || c.name), c.user_provided_name && h('small', {}, c.name)];
 
+// Without the tag monitoring, users see only their own clients.
+const onlyOwn = (user, things) => !api.may(user, 'monitoring') && `The ${things} of other users are not shown to you.`;
+const whose = (user) => (api.may(user, 'monitoring') ? '' : ' of yours');
+
 class Connections extends ListView {
   title = 'Connections';
   word = 'connection';
+  first = { by: 'warren_shown_name' };
   fields = ['name', 'user_provided_name', 'user', 'vhost', 'node', 'state', 'channels', 'protocol', 'ssl', 'recv_oct_details', 'send_oct_details', 'connected_at', 'timeout', 'auth_mechanism', 'client_properties.product'];
   from = () => (chosen('vhost') ? api.path`vhosts/${chosen('vhost')}/connections` : 'connections');
-  more = ({ query }) => ({ match_provided_name: !!query.name, warren_hide_live: true });
+  // The longest time connected is that of the earliest connected_at.
+  more = ({ query }) => ({ match_provided_name: !!query.name, warren_hide_live: true, ...(query.sort === 'connected_at' && { sort_reverse: query.down !== 'true' }) });
+  about = () => onlyOwn(this.where.user, 'connections');
   choosable = true;
   key = (c) => c.name;
-  nothing = () => empty('No client is connected', 'Connections are here as soon as a client has logged in.');
+  nothing = (place) => empty(`No client${whose(this.where.user)} is connected${place}`, 'Shovels and federation links are listed on their own screens.');
 
   columns = () => [
-    { head: 'Client', sort: 'name', cell: clientName, class: 'name' },
+    { head: 'Client', sort: 'warren_shown_name', cell: clientName, class: 'name' },
     { head: 'Virtual host', sort: 'vhost', from: 's', cell: (c) => c.vhost, class: 'any' },
     { head: 'User', sort: 'user', cell: (c) => c.user },
     { head: 'State', sort: 'state', from: 's', cell: (c) => status(stateKinds[c.state] ?? 'off', c.state) },
@@ -55,7 +62,7 @@ class Connection extends View {
     return [
       head(c.user_provided_name || c.name, {
         where: link('#/connections', 'Connections'), about: [status(stateKinds[c.state] ?? 'off', c.state), ` · ${c.user} in ${c.vhost} · for ${duration((Date.now() - c.connected_at) / 1000)}`],
-        actions: button('Close', () => close(c, at), 'danger'),
+        actions: (c.user === this.where.user.name || api.may(this.where.user, 'administrator')) && button('Close', () => close(c, at), 'danger'),
       }),
       c.state === 'blocked' && h('p', { class: 'notice warn' }, 'The node does not read from this client, so that it cannot publish: an alarm is on.'),
       chart('Bytes a second', [
@@ -65,7 +72,7 @@ class Connection extends View {
       panel('Channels', { about: plural('channel', channels.length) }, channels.length > 0
         ? table(channelColumns().slice(0, -1), channels, { key: (ch) => ch.name, label: 'Channels' }) : empty('No channel is open', null)),
       panel('Client', {}, inside(facts([
-        ['Address', `${c.peer_host}:${c.peer_port}`], ['Node', link(to(['nodes', c.node]), c.node)], ['TLS', c.ssl ? `${c.ssl_protocol}, ${c.ssl_cipher}` : 'no'],
+        ['Address', `${c.peer_host}:${c.peer_port}`], ['Node', api.may(this.where.user, 'monitoring') ? link(to(['nodes', c.node]), c.node) : c.node], ['TLS', c.ssl ? `${c.ssl_protocol}, ${c.ssl_cipher}` : 'no'],
         ['Protocol', c.protocol], ['Certificate', c.peer_cert_subject], ['Login', c.auth_mechanism], ['Heartbeat', c.timeout ? `${c.timeout} s` : 'off'],
         ['Received', bytes(c.recv_oct)], ['Sent', bytes(c.send_oct)], ...Object.entries(properties).map(([k, v]) => [k, asText(v)]),
         ['Capabilities', isTable(capabilities)
@@ -119,8 +126,10 @@ class Channels extends ListView {
 
   from = () => (chosen('vhost') ? api.path`vhosts/${chosen('vhost')}/channels` : 'channels');
   key = (c) => c.name;
+  more = ({ query }) => ({ match_provided_name: !!query.name });
+  about = () => onlyOwn(this.where.user, 'channels');
   columns = channelColumns;
   choosable = true;
-  nothing = () => empty('No channel is open', 'Clients open channels on their connections to publish and consume.');
+  nothing = (place) => empty(`No channel${whose(this.where.user)} is open${place}`, 'Clients open channels on their connections to publish and consume.');
 }
 customElements.define('view-channels', Channels);

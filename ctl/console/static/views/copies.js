@@ -34,6 +34,7 @@ function riskOf(q, resting) {
 class Copies extends ListView {
   title = 'Copies';
   word = 'queue';
+  rowsAre = 'Queues';
   first = { by: 'risk' };
   from = () => 'copies';
   key = (q) => q.vhost + '\n' + q.name;
@@ -41,14 +42,14 @@ class Copies extends ListView {
   actions = () => api.may(this.where.user, 'administrator') && button('Spread the masters', spread);
 
   about = () => 'Where the queues are, those at risk first. Choose a node to see which queues would stop or lack messages without it.';
-  nothing = () => empty('There are no queues yet', 'Each queue has a row here, and each node a column. You see only the virtual hosts in which you have permissions.');
+  nothing = (place) => empty(place ? `There is no queue${place}` : 'There are no queues yet', 'Each queue has a row here, and each node a column.');
 
   // Without a node or a zone: what would become of the queues.
   beside = ({ query: { without, planned, zone } }) => ({
     outcome: zone ? api.path`what-if/zone/${zone}` : without && api.path`what-if/stop/${without}` + api.query({ reason: planned !== 'true' && 'failure' }),
   });
 
-  read = ({ rows, outcome }, { query }) => ({ ...rows, beside: outcome && { node: query.without, zone: query.zone, failure: query.planned !== 'true', outcome } });
+  read = ({ rows, outcome, access }, { query }) => ({ ...rows, access, beside: outcome && { node: query.without, zone: query.zone, failure: query.planned !== 'true', outcome } });
 
   above = ({ beside, nodes }) => [
     api.may(this.where.user, 'monitoring') && zoneChoice(nodes, beside?.zone),

@@ -1,16 +1,18 @@
 // Deleted queues and virtual hosts that can still be undeleted.
 
+import { access, notShown, partlyShown } from '../lib/access.js';
 import * as api from '../lib/api.js';
-import { chosen, inVHost } from '../lib/choices.js';
+import { chosen, inVHost, remember } from '../lib/choices.js';
 import { dialog } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { date, duration, known, placed, plural, time } from '../lib/format.js';
 import { button, command, ctl, empty, head, inside, link, notice, panel, shell, status, table } from '../lib/parts.js';
-import { View, to } from '../lib/view.js';
+import { searchPanel } from '../lib/search.js';
+import { View, amend, to } from '../lib/view.js';
 
 /**
  * @typedef {{id: number, kind: string, vhost: string, name: string, of_deleted_vhost: boolean, deleted_at: string, deleted_by: string,
- *   cause: string, kept_until: string, messages: number | null, copies: number | null, queues: number}} Deletion
+ *   cause: string, kept_until: string, messages: number | null, copies: number | null, queues: number, permitted: boolean}} Deletion
  * @typedef {{name: string, renamed: boolean, stream: boolean, delayed_for: string, messages: number | null, transient: number | null,
  *   absent_seconds: number, down: string[], warnings: string[]}} Undeletion
  * @typedef {{deleted: Deletion, undeleted: Undeletion}} Outcome
@@ -35,9 +37,13 @@ const copies = (d) => (d.copies === 0 ? status('bad', 'none') : d.copies);
 /** @param {Deletion} d */
 const described = (d) => `It was deleted at ${moment(d.deleted_at)} by ${d.deleted_by}, with ${d.messages === null ? 'an unknown number of messages' : plural('message', d.messages)}.`;
 
-// whileKept words the refusal of a request about something that is no longer there.
+// whileKept words the refusal of a request about something that is no longer there, or whose name is taken. The node's own words name commands.
 /** @param {Promise<any>} request */
 const whileKept = (request) => request.catch((error) => {
+  if (/^vhost '.*' exists again\./s.test(error.message)) {
+    throw api.refusal(400, 'A virtual host of this name exists again. Delete the new one under “Virtual hosts” first. '
+      + 'Or choose it in the menu: this page then lists the old queues, which you can undelete into it one by one.');
+  }
   throw error.status === 404 ? api.refusal(404, 'It is no longer kept, or its virtual host is deleted and must be undeleted first.') : error;
 });
 
@@ -62,29 +68,41 @@ function outcome({ deleted: d, undeleted: u }) {
   ];
 }
 
+function showAllVHosts() {
+  remember('vhost', '');
+  amend({}, true);
+}
+
 class Deleted extends View {
   /** @type {Outcome | null} */
   last = null; // the newest undeletion on this screen
 
-  asks = () => ({ deleted: 'deleted' + api.query({ vhost: chosen('vhost') }) });
+  asks = () => ({ deleted: 'deleted' + api.query({ vhost: chosen('vhost') }), access });
 
-  /** @param {{deleted: {keep_seconds: number, items: Deletion[]}}} data */
-  show({ deleted: { keep_seconds: seconds, items } }) {
+  /**
+   * @param {{deleted: {keep_seconds: number, items: Deletion[]}, access: import('../lib/access.js').Access}} data
+   * @param {{query: Record<string, string>}} where
+   */
+  show({ deleted: { keep_seconds: seconds, items }, access: seen }, { query }) {
     const about = seconds > 0 ? `Deleted virtual hosts and durable queues are kept for ${period(seconds)}, unless the disks get short.`
       : 'Deletions are not kept, because warren.keep_deleted is 0.';
     /** @param {Deletion} d */
-    const name = (d) => [d.name, h('small', {}, isVHost(d) ? `virtual host with ${plural('queue', d.queues)}` : `in ${d.vhost}${d.of_deleted_vhost ? ', which was deleted' : ''}`)];
+    const name = (d) => [d.name, h('small', {}, isVHost(d) ? `virtual host with ${plural('queue', d.queues)}` : `in ${d.vhost}${d.of_deleted_vhost ? ', which was deleted' : ''}`),
+      h('small', { class: 'only-m' }, `deleted ${moment(d.deleted_at)}`), h('small', { class: 'only-m' }, `kept until ${moment(d.kept_until)}`)];
+    const hidden = !api.may(this.where.user, 'administrator') && notShown(seen, 'Deletions');
     return [
       head('Deleted', { about }),
       this.last && outcome(this.last),
-      panel(null, {}, items.length === 0 ? empty(`Nothing can be undeleted${inVHost()}`, null) : table([
+      inVHost() && notice('', `Only the deletions${inVHost()} are listed, as chosen in the menu. `, button('Show all virtual hosts', showAllVHosts, 'plain')),
+      items.length > 0 && partlyShown(seen, 'Deletions'),
+      items.length === 0 ? panel(null, {}, hidden || empty(`Nothing can be undeleted${inVHost()}`, null)) : searchPanel('deletion', items, query, (found) => table([
         { head: 'Name', cell: name, class: 'name' },
         { head: 'Messages', number: true, cell: (/** @type {Deletion} */ d) => known(d.messages) },
         { head: 'Copies', number: true, from: 's', cell: copies },
         { head: 'Deleted', from: 'm', cell: (/** @type {Deletion} */ d) => [moment(d.deleted_at), h('small', { class: 'quiet block' }, `by ${d.deleted_by}${d.cause === 'requested' ? '' : `: ${d.cause.replace('_', ' ')}`}`)] },
-        { head: 'Kept until', from: 'l', cell: (/** @type {Deletion} */ d) => moment(d.kept_until) },
-        { head: '', tight: true, cell: (/** @type {Deletion} */ d) => [button('Undelete', () => this.undelete(d), 'plain'), button('Destroy', () => this.destroy(d), 'plain danger')] },
-      ], items, { key: (/** @type {Deletion} */ d) => `${d.id}\n${d.name}`, label: 'Deleted queues and virtual hosts' })),
+        { head: 'Kept until', from: 'm', cell: (/** @type {Deletion} */ d) => moment(d.kept_until) },
+        { head: '', tight: true, cell: (/** @type {Deletion} */ d) => d.permitted && [button('Undelete', () => this.undelete(d), 'plain'), button('Destroy', () => this.destroy(d), 'plain danger')] },
+      ], found, { key: (/** @type {Deletion} */ d) => `${d.id}\n${d.name}`, label: 'Deleted queues and virtual hosts' })),
     ];
   }
 

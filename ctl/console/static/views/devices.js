@@ -25,10 +25,11 @@ const deviceName = (d) => [link(to(['devices', d.vhost, d.client_id]), d.client_
 class Devices extends ListView {
   title = 'Devices';
   word = 'device';
+  rowsAre = 'Devices';
   from = () => (chosen('vhost') ? api.path`mqtt/devices/${chosen('vhost')}` : 'mqtt/devices');
   /** @param {Row} d */
   key = (d) => d.vhost + '\n' + d.client_id;
-  nothing = () => empty('There is no device', 'Clients of MQTT are here while they are connected or have a session.');
+  nothing = (/** @type {string} */ place) => empty(`There is no device${place}`, 'Clients of MQTT are here while they are connected or have a session.');
 
   /** @type {() => {head: string, cell: (d: Row) => unknown, [more: string]: unknown}[]} */
   columns = () => [

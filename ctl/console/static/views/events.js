@@ -14,7 +14,7 @@ export const kinds = {
   policy: ['off', 'Policies changed'], maintenance: ['warn', 'Maintenance'], queue_deleted: ['bad', 'Queue deleted with its node'],
   pause: ['warn', 'Node paused'], bridge: ['warn', 'Shovel or link failed'], vhost_deleted: ['off', 'Virtual host deleted'],
   certificate: ['bad', 'Certificate expired'], detour: ['warn', 'Link between nodes'], messages: ['off', 'Messages moved or deleted'],
-  heartbeats: ['warn', 'Client missed heartbeats'], return: ['busy', 'Return of missing messages'], change: ['off', 'Topology changed'],
+  heartbeats: ['warn', 'Client missed heartbeats'], return: ['busy', 'Return of missing messages'], change: ['off', 'Changed by an operator'],
 };
 
 const severities = { critical: 'bad', warning: 'warn', note: 'off' };

@@ -1,5 +1,6 @@
 // Federation: its links, and for policymakers its upstreams.
 
+import { access, notShown, partlyShown } from '../lib/access.js';
 import { whereTo } from '../lib/addresses.js';
 import * as api from '../lib/api.js';
 import { narrowed } from '../lib/choices.js';
@@ -53,20 +54,21 @@ class Federation extends View {
     const may = api.may(user, 'policymaker');
     const only = api.query(narrowed());
     return {
-      links: (api.may(user, 'monitoring') ? 'federation-links' : 'federation-status') + only, vhosts: 'vhosts?columns=name',
+      links: (api.may(user, 'monitoring') ? 'federation-links' : 'federation-status') + only, access,
       upstreams: may && `parameters/${upstream.name}${only}`, sets: may && `parameters/${upstreamSet.name}${only}`,
     };
   }
 
-  /** @param {{links: Link[], upstreams?: Parameter[], sets?: Parameter[], vhosts: {name: string}[]}} data */
-  show({ links, upstreams, sets, vhosts }) {
-    const names = vhosts.map((v) => v.name);
+  /** @param {{links: Link[], upstreams?: Parameter[], sets?: Parameter[], access: import('../lib/access.js').Access}} data */
+  show({ links, upstreams, sets, access: seen }) {
+    const names = seen.listed;
     return [
       head('Federation', { about: 'Queues and exchanges that get messages from other brokers. A policy says which, and from which upstreams.' }),
-      panel('Links', {}, links.length > 0 ? this.links(links, !!upstreams) : empty('There are no links',
+      links.length > 0 && partlyShown(seen, 'Links'),
+      panel('Links', {}, links.length > 0 ? this.links(links, !!upstreams) : notShown(seen, 'Links') || empty('There are no links',
         'A link begins when a policy with the key federation-upstream or federation-upstream-set matches a queue or an exchange.')),
-      upstreams && this.parameters('Upstreams', upstream, upstreams, names, 'Address', (p) => whereTo(p.value.uri, p.vhost)),
-      sets && this.parameters('Upstream sets', upstreamSet, sets, names, 'Upstreams', members),
+      upstreams && names.length > 0 && this.parameters('Upstreams', upstream, upstreams, names, 'Address', (p) => whereTo(p.value.uri, p.vhost)),
+      sets && names.length > 0 && this.parameters('Upstream sets', upstreamSet, sets, names, 'Upstreams', members),
     ];
   }
 

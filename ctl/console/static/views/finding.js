@@ -50,7 +50,8 @@ export function searchForm(browsing) {
   const { conditions } = browsing;
   const submit = (/** @type {any} */ event) => {
     event.preventDefault();
-    const { condition: { value: name }, text: { value } } = event.target.elements;
+    const { condition: { value: name }, text: { value: typed } } = event.target.elements;
+    const value = name === 'header' ? typed.trim().replace(/\s*=\s*/, '=') : typed; // people write tenant = other
     if (!value) return browsing.search(conditions);
     const replaced = conditions.find((other) => subjectOf(other) === subjectOf([name, value]) && other[1] !== value);
     if (replaced) tell(`This replaces “${labelOf(replaced[0])}: ${replaced[1]}”. A search has one condition for each part of a message.`);
@@ -80,7 +81,7 @@ export function summary(browsing) {
   const options = { key: (/** @type {any} */ g) => `${g.reason}\n${g.source}`, label: 'Why they died' };
   return h('div', { class: 'finder', key: 'summary' }, table(columns, sums.groups.slice(0, mostGroups), options),
     sums.groups.length > mostGroups && h('p', { class: 'second small' }, `These are the ${mostGroups} largest of ${count(sums.groups.length)} groups.`),
-    sums.after && h('p', { class: 'second small' }, `This counts the oldest ${count(sums.messages)} messages. warren messages count takes them all.`));
+    sums.after && h('p', { class: 'second small' }, `This counts the oldest ${plural('message', sums.messages)}. warren messages count takes them all.`));
 }
 
 /** @param {Browsing} browsing */

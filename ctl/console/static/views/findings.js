@@ -17,7 +17,7 @@ const named = 12;
 // The subjects of these kinds are queues, each with a sentence that has to be seen.
 const explained = [
   'disk_slow', 'link_slow', 'processor_throttled', 'confirms_slow', 'consumers_failing', 'dead_letters_dropped', 'messages_in_doubt',
-  'messages_expiring', 'messages_returning', 'consumers_stuck', 'consumers_blocked', 'dead_letters_stuck', 'sync_stalled',
+  'messages_expiring', 'messages_pushed_out', 'messages_returning', 'consumers_stuck', 'consumers_blocked', 'dead_letters_stuck', 'sync_stalled',
 ];
 
 /** @param {Finding} f */

@@ -23,8 +23,8 @@ export function messagesOf(view, { queue: q, at }) {
   const disabled = browsing.busy;
   const verbs = changeable && h('div', { class: 'actions', key: 'verbs' },
     h('span', { class: 'second small' }, chosen.size > 0 ? `${count(chosen.size)} chosen:` : narrowed ? 'All that match:' : 'All messages:'),
-    messages.some((m) => m.source) && button('Send them back', () => askToMove(browsing, true), '', { disabled }),
-    button('Move', () => askToMove(browsing, false), '', { disabled }),
+    view.data.may.publish && messages.some((m) => m.source) && button('Send them back', () => askToMove(browsing, true), '', { disabled }),
+    view.data.may.publish && button('Move', () => askToMove(browsing, false), '', { disabled }),
     (chosen.size > 0 || narrowed) && button('Remove', () => askToRemove(browsing), 'danger', { disabled }),
     chosen.size > 0 && button('Choose none', () => { chosen.clear(); view.paint(); }, 'plain'));
   const none = () => (found.after

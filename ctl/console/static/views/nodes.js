@@ -5,7 +5,7 @@ import { chart, levels } from '../lib/chart.js';
 import { sampled } from '../lib/choices.js';
 import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { bytes, count, duration } from '../lib/format.js';
+import { bytes, count, duration, known } from '../lib/format.js';
 import { badge, button, facts, head, inside, link, meter, panel, shell, status, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
 import { absence } from './absence.js';
@@ -43,7 +43,7 @@ export function nodeColumns() {
     { head: 'Memory', from: 's', cell: up((n) => share(n.mem_used, n.mem_limit, n.mem_alarm)) },
     { head: 'Disk free', from: 'm', cell: up(diskFree), number: true },
     { head: 'Descriptors', from: 'l', cell: up((n) => `${count(n.fd_used)} of ${count(n.fd_total)}`), number: true, title: 'Open files and sockets' },
-    { head: 'Connections', from: 'm', cell: up((n) => count(Math.max(0, n.connection_created - n.connection_closed))), number: true, title: 'Of clients, without those to the HTTP API' },
+    { head: 'Connections', from: 'm', cell: up((n) => known(n.warren_connections)), number: true, title: 'Of clients, without those of shovels, federation links and the HTTP API' },
     { head: 'Masters', from: 's', cell: up((n) => count(n.warren_masters)), number: true, title: 'Queues whose master is there' },
     { head: 'Version', from: 'l', cell: (n) => n.warren_version },
     { head: 'Up for', from: 's', cell: up((n) => duration(n.uptime / 1000)), number: true },
@@ -76,7 +76,7 @@ class Node extends View {
 
   asks = ({ path: [, name] }) => ({
     node: api.path`nodes/${name}` + api.query(sampled('node_stats')), outcome: api.path`what-if/stop/${name}`, failure: api.path`what-if/stop/${name}?reason=failure`, behind: 'synchronisations', overview: 'overview?columns=listeners',
-    ends: ['events?kind=node_down,node_up&limit=1000', 10], diagnosis: ['findings', 5],
+    ends: 'events?kind=node_down,node_up&limit=1000', diagnosis: ['findings', 5],
   });
 
   read = ({ node, outcome, failure, behind, overview, ends, diagnosis }) => ({

@@ -1,5 +1,6 @@
 // What is wrong, what moves, and where: the first screen.
 
+import { access, notShown } from '../lib/access.js';
 import * as api from '../lib/api.js';
 import { chart, levels, rates } from '../lib/chart.js';
 import { inVHost, narrowed, sampled } from '../lib/choices.js';
@@ -25,7 +26,7 @@ class Overview extends View {
     return {
       overview: 'overview' + api.query({ ...sampled('lengths', 'msg_rates'), ...narrowed(), warren_hide_live: true }), nodes: api.may(user, 'monitoring') && 'nodes', diagnosis: 'findings',
       times: api.may(user, 'monitoring') && 'nodes' + api.query({ ...sampled('node_stats'), columns: 'warren_vitals' }),
-      growing: first('messages_details.rate', { lengths_age: 60, lengths_incr: 5 }), longest: first('messages'),
+      growing: first('messages_details.rate', { lengths_age: 60, lengths_incr: 5 }), longest: first('messages'), access,
     };
   }
 
@@ -33,7 +34,8 @@ class Overview extends View {
     ...others, growing: top(growing, grows), longest: top(longest, (q) => q.messages > 0),
   });
 
-  show({ overview, nodes, times, diagnosis, growing, longest }) {
+  show({ overview, nodes, times, diagnosis, growing, longest, access: seen }) {
+    const hidden = notShown(seen, 'Queues');
     const unknown = overview.warren_unknown_queues > 0 && `The figures of ${plural('queue', overview.warren_unknown_queues)} are unknown.`;
     const { message_stats: stats, queue_totals: totals, object_totals: objects } = overview;
     return [
@@ -66,10 +68,10 @@ class Overview extends View {
       h('div', { class: 'columns' },
         panel('Queues that grow', { about: 'More messages come than go' }, growing.length > 0
           ? queues(growing, 'Growth', (q) => '+' + rate(q.messages_details.rate))
-          : unknown ? empty('No queue is known to grow', unknown) : empty('No queue grows', unconsumed(overview.warren_unconsumed_queues) ?? 'Consumers keep up with publishers.')),
+          : hidden || (unknown ? empty('No queue is known to grow', unknown) : empty('No queue grows', unconsumed(overview.warren_unconsumed_queues) ?? 'Consumers keep up with publishers.'))),
         panel('Longest queues', { actions: link(to(['queues'], { sort: 'messages', down: 'true' }), 'All queues') }, longest.length > 0
           ? queues(longest, 'Messages', (q) => count(q.messages))
-          : overview.warren_unconsumed_queues > 0 ? empty('Streams are longer than all queues', null) : unknown ? empty('No queue is known to hold messages', unknown) : empty('All queues are empty', 'Streams are not counted. Neither are retained messages.'))),
+          : hidden || (overview.warren_unconsumed_queues > 0 ? empty('Streams are longer than all queues', null) : unknown ? empty('No queue is known to hold messages', unknown) : empty('All queues are empty', 'Streams are not counted. Neither are retained messages.')))),
     ];
   }
 }
@@ -110,7 +112,7 @@ function troubles(overview, diagnosis, mayMonitor) {
   const all = [];
   for (const vhost of overview.warren_refusing_vhosts ?? []) all.push(['bad', `Clients of ${vhost} are refused`, 'The old cluster cannot be reached.', ['adoption']]);
   const opened = overview.churn_rates.connection_created_details?.rate ?? 0;
-  if (opened >= hastyClients) all.push(['warn', `${rate(opened)} connections are opened`, 'Clients that keep theirs cost much less.', ['connections'], { sort: 'connected_at', down: 'true' }]);
+  if (opened >= hastyClients) all.push(['warn', `${rate(opened)} connections are opened`, 'Clients that keep theirs cost much less.', ['connections'], { sort: 'connected_at' }]);
   const findings = diagnosis.findings.filter((f) => !f.follows && f.kind !== 'no_backup'); // the line under the cluster's name says that
   const rows = (some) => some.map((f) => finding(f, mayMonitor, diagnosis.findings));
   const notes = findings.filter((f) => f.mark === 'off');

@@ -1,5 +1,6 @@
 // Policies: which queues are mirrored, and what else applies to queues and exchanges by their names.
 
+import { access, notShown, partlyShown } from '../lib/access.js';
 import * as api from '../lib/api.js';
 import { narrowed } from '../lib/choices.js';
 import { dialog, field, mustBeSeen, vhostField } from '../lib/dialog.js';
@@ -24,10 +25,10 @@ const targets = [
 const kinds = { policies: { form: 'policy', one: 'policy', set: 'set_policy', clear: 'clear_policy' }, 'operator-policies': { form: 'operator', one: 'operator policy', set: 'set_operator_policy', clear: 'clear_operator_policy' } };
 
 class Policies extends View {
-  asks = () => ({ policies: 'policies' + api.query(narrowed()), operator: 'operator-policies' + api.query(narrowed()), vhosts: 'vhosts?columns=name' });
+  asks = () => ({ policies: 'policies' + api.query(narrowed()), operator: 'operator-policies' + api.query(narrowed()), access });
 
-  read = ({ vhosts, ...policies }, { user }) => ({
-    ...policies, vhosts: vhosts.map((v) => v.name), admin: api.may(user, 'administrator'), may: api.may(user, 'policymaker'),
+  read = (answers, { user }) => ({
+    ...answers, vhosts: answers.access.listed, admin: api.may(user, 'administrator'), may: api.may(user, 'policymaker') && answers.access.listed.length > 0,
   });
 
   show(data, { query }) {
@@ -46,8 +47,9 @@ class Policies extends View {
         about: 'Among the policies whose pattern matches a queue, the one with the highest priority applies.',
         actions: may && button('Add a policy', () => this.edit('policies'), 'primary'),
       }),
+      policies.length > 0 && partlyShown(data.access, 'Policies'),
       policies.length > 0 ? searchPanel('policy', policies, query, (found) => this.rows('policies', found, may))
-        : panel(null, {}, empty('There are no policies', 'Queues have one copy each until a policy mirrors them.', may && button('Add a policy', () => this.edit('policies')))),
+        : panel(null, {}, notShown(data.access, 'Policies') || empty('There are no policies', 'Queues have one copy each until a policy mirrors them.', may && button('Add a policy', () => this.edit('policies')))),
       (operator.length > 0 || admin) && panel('Operator policies', {
         about: 'Limits that apply beside every policy', actions: admin && button('Add', () => this.edit('operator-policies')),
       }, operator.length > 0 ? this.rows('operator-policies', operator, admin) : empty('There are no operator policies', null)),

@@ -1,5 +1,6 @@
 // One queue: its figures, its consumers, its arguments, its ring, its bindings, its messages and those that it has removed.
 
+import { permissionsFor } from '../lib/access.js';
 import * as api from '../lib/api.js';
 import { chart, levels, rates } from '../lib/chart.js';
 import { sampled } from '../lib/choices.js';
@@ -24,13 +25,15 @@ import { purgeNote, transientIn, undoNote } from './undo.js';
 
 const firstConsumers = 5; // that the first tab shows
 
+const unreadable = () => panel(null, {}, empty('Its messages are not shown to you', 'You lack the permission to read this queue.'));
+
 class Queue extends View {
   seconds = 2;
 
   asks({ path: [, vhost, name], query: { tab } }) {
     const at = api.path`queues/${vhost}/${name}`;
     return {
-      queue: at + api.query(sampled('lengths', 'msg_rates')), ring: at + '/ring', bindings: tab === 'bindings' && at + '/bindings',
+      queue: at + api.query(sampled('lengths', 'msg_rates')), ring: at + '/ring', may: permissionsFor(at), bindings: tab === 'bindings' && at + '/bindings',
       events: ['events' + api.query({ vhost, queue: name, limit: 100 }), 10],
     };
   }
@@ -47,12 +50,12 @@ class Queue extends View {
     if (tab !== 'removed') this.removals?.leave();
     const ringFirst = tab === 'summary' && lacksCopy(q, ring);
     const summary = () => [groupsOf(q, ring), consumers(this, q, firstConsumers), argumentsOf(q, ring), discards(q.messages_discarded), !ringFirst && this.copies(data)];
-    const content = { summary, ring: () => this.copies(data), consumers: () => consumers(this, q), bindings: () => bindingsTo('q', q, data.bindings, () => this.refresh()), messages: () => messagesOf(this, data), removed: () => removedOf(this, q), history: () => past(data.events), about: () => about(this, data) }[tab];
+    const content = { summary, ring: () => this.copies(data), consumers: () => consumers(this, q), bindings: () => bindingsTo('q', q, data.bindings, data.may.write && (() => this.refresh())), messages: () => (data.may.read ? messagesOf(this, data) : unreadable()), removed: () => (data.may.read ? removedOf(this, q) : unreadable()), history: () => past(data.events), about: () => about(this, data) }[tab];
     return [
       head(q.name, {
         where: [link('#/queues', 'Queues'), ' in ', q.vhost === '/' ? 'the virtual host /' : q.vhost],
         about: [healthOf(q, ring.findings), q.messages_delayed > 0 && ` · ${plural('message', q.messages_delayed)} waiting for a retry`, q.messages_dlx > 0 && ` · ${plural('message', q.messages_dlx)} waiting for another queue`, ' · master on ', api.may(this.where.user, 'monitoring') ? link(to(['nodes', q.node]), q.node) : q.node, q.policy && [' · policy ', link('#/policies', q.policy)]],
-        actions: !isBrokersOwn(q) && [button('Publish', () => publish(data, () => this.contentsChanged())), pauseButton(this, data), q.type !== 'stream' && button('Purge', () => this.purge(data), 'danger'), button('Delete', () => this.delete(data), 'danger')],
+        actions: !isBrokersOwn(q) && [data.may.publish && button('Publish', () => publish(data, () => this.contentsChanged())), pauseButton(this, data), q.type !== 'stream' && data.may.read && button('Purge', () => this.purge(data), 'danger'), data.may.configure && button('Delete', () => this.delete(data), 'danger')],
       }),
       h('div', { key: 'outcome', class: 'stack outcome' }, purgeOutcome(this, tab)),
       figures(q),
@@ -199,7 +202,7 @@ function about(view, { queue: q, ring, at }) {
   const protect = (on) => () => view.act(() => (on ? api.post : api.remove)(at + '/deletion/protection', on ? {} : undefined), on ? 'Nobody can delete or purge the queue now' : 'The queue can be deleted');
   const may = api.may(view.where.user, 'administrator') && !q.auto_delete && !q.exclusive;
   return panel('Settings', {
-    actions: [!isBrokersOwn(q) && alterButtons(view, { queue: q, ring, at }), may && button(q.protected_from_deletion ? 'Let it be deleted' : 'Protect it from deletion', protect(!q.protected_from_deletion))],
+    actions: [!isBrokersOwn(q) && view.data.may.configure && alterButtons(view, { queue: q, ring, at }), may && button(q.protected_from_deletion ? 'Let it be deleted' : 'Protect it from deletion', protect(!q.protected_from_deletion))],
   }, inside(facts([
     ['Protected', q.protected_from_deletion && 'nobody can delete or purge it'], ['Durable', yes(q.durable)], ['Deletes itself', yes(q.auto_delete)], ['Exclusive', yes(q.exclusive)], ['Arguments', json(q.arguments)],
     ['Policy', q.policy], ['Operator policy', q.operator_policy], ['From policies', json(q.effective_policy_definition)],
@@ -207,6 +210,6 @@ function about(view, { queue: q, ring, at }) {
     ['Bodies', q.warren_figures_known && `${bytes(q.message_bytes)}, of which ${bytes(q.message_bytes_ram)} in memory`], ['Persistent', q.warren_figures_known && plural('message', q.messages_persistent)],
     ['Memory', q.warren_figures_known && bytes(q.memory)], ['Idle since', q.idle_since && new Date(q.idle_since).toLocaleString('en-GB')],
     ['In doubt', q.messages_in_doubt > 0 && `${plural('message', q.messages_in_doubt)}, possibly confirmed`],
-    ['Lost', (q.messages_lost > 0 || q.messages_lost_unknown) && `${q.messages_lost_unknown ? 'at least ' : ''}${count(q.messages_lost)} messages, by disks or promotions${ring.members.some((m) => m.holder) ? '; they may still return from another copy' : ''}`],
+    ['Lost', (q.messages_lost > 0 || q.messages_lost_unknown) && `${q.messages_lost_unknown ? 'at least ' : ''}${plural('message', q.messages_lost)}, by disks or promotions${ring.members.some((m) => m.holder) ? '; they may still return from another copy' : ''}`],
   ])));
 }

@@ -62,6 +62,7 @@ const failuresOf = (head, name, title) => ({ head, title, sort: `warren_failure_
 class Queues extends ListView {
   title = 'Queues';
   word = 'queue';
+  rowsAre = 'Queues';
   fields = [
     'name', 'vhost', 'node', 'state', 'policy', 'messages', 'messages_ready', 'messages_delayed', 'messages_unacknowledged', 'consumers', 'message_stats',
     'slave_nodes', 'synchronised_slave_nodes', 'exclusive', 'durable', 'auto_delete', 'effective_policy_definition', 'type',
@@ -75,9 +76,9 @@ class Queues extends ListView {
   choosable = true;
   key = (q) => q.vhost + '\n' + q.name;
 
-  beside = ({ user }) => ({ vhosts: 'vhosts?columns=name', nodes: api.may(user, 'monitoring') && 'nodes?columns=name', summary: [summary, summarySeconds] });
+  beside = ({ user }) => ({ nodes: api.may(user, 'monitoring') && 'nodes?columns=name', summary: [summary, summarySeconds] });
 
-  read = ({ rows, vhosts, nodes, summary: { node } }) => ({ ...rows, beside: { node, vhosts: vhosts.map((v) => v.name), nodes: (nodes ?? []).map((n) => n.name) } });
+  read = ({ rows, access, nodes, summary: { node } }) => ({ ...rows, access, beside: { node, vhosts: access.configurable, nodes: (nodes ?? []).map((n) => n.name) } });
 
   columns({ beside }) {
     const alone = (q) => q.copies_wanted > 1 && !q.synchronised_slave_nodes?.length;
@@ -103,8 +104,8 @@ class Queues extends ListView {
     ].filter(Boolean);
   }
 
-  actions = ({ beside }) => button('Declare a queue', () => declare(beside));
-  nothing = () => empty('There are no queues yet', 'Clients declare the queues that they need; you can also declare one here.', button('Declare a queue', () => declare(this.data.beside)));
+  actions = ({ beside }) => beside.vhosts.length > 0 && button('Declare a queue', () => declare(beside));
+  nothing = (place) => empty(place ? `There is no queue${place}` : 'There are no queues yet', 'Clients declare the queues that they need.', this.actions(this.data));
 }
 customElements.define('view-queues', Queues);
 

@@ -1,8 +1,9 @@
 // Shovels: how they run, and for policymakers how they are defined.
 
+import { access, notShown, partlyShown } from '../lib/access.js';
 import { whereTo } from '../lib/addresses.js';
 import * as api from '../lib/api.js';
-import { narrowed } from '../lib/choices.js';
+import { inVHost, narrowed } from '../lib/choices.js';
 import { h } from '../lib/dom.js';
 import { button, empty, head, panel, status, table } from '../lib/parts.js';
 import { searchPanel } from '../lib/search.js';
@@ -66,15 +67,15 @@ class Shovels extends View {
 
   asks = (/** @type {{user: object}} */ { user }) => ({
     defined: api.may(user, 'policymaker') && 'parameters/shovel' + api.query(narrowed()),
-    running: (api.may(user, 'monitoring') ? 'shovels' : 'shovel-status') + api.query(narrowed()), vhosts: 'vhosts?columns=name',
+    running: (api.may(user, 'monitoring') ? 'shovels' : 'shovel-status') + api.query(narrowed()), access,
   });
 
   /**
-   * @param {{defined?: Parameter[], running: Running[], vhosts: {name: string}[]}} data
+   * @param {{defined?: Parameter[], running: Running[], access: import('../lib/access.js').Access}} data
    * @param {{query: Record<string, string>}} where
    */
-  show({ defined, running, vhosts }, { query }) {
-    const page = { all: defined ?? [], vhosts: vhosts.map((v) => v.name), changed: () => this.refresh() };
+  show({ defined, running, access: seen }, { query }) {
+    const page = { all: defined ?? [], vhosts: seen.listed, changed: () => this.refresh() };
     /** @param {{vhost: string, name: string}} s */
     const key = (s) => JSON.stringify([s.vhost, s.name]);
     /** @type {Map<string, Shovel>} */
@@ -100,9 +101,10 @@ class Shovels extends View {
     return [
       head('Shovels', {
         about: 'Each moves messages from one place to another, in this cluster or between brokers.',
-        actions: defined && button('Add a shovel', () => editParameter(component, page), 'primary'),
+        actions: defined && seen.listed.length > 0 && button('Add a shovel', () => editParameter(component, page), 'primary'),
       }),
-      all.size === 0 ? panel(null, {}, empty('There are no shovels', null))
+      all.size > 0 && partlyShown(seen, 'Shovels'),
+      all.size === 0 ? panel(null, {}, notShown(seen, 'Shovels') || empty(`There are no shovels${inVHost()}`, null))
         : searchPanel('shovel', [...all.values()], query, (found) => table(columns.filter(Boolean), found, { key, label: 'Shovels' })),
     ];
   }

@@ -1,5 +1,6 @@
 // Synchronisations: all mirrors that lack messages, and how far they are.
 
+import { access, notShown, partlyShown } from '../lib/access.js';
 import * as api from '../lib/api.js';
 import { inVHost, narrowed } from '../lib/choices.js';
 import { dialog, field } from '../lib/dialog.js';
@@ -11,9 +12,9 @@ import { queueName } from './queues.js';
 
 class Synchronisations extends View {
   seconds = 1;
-  asks = ({ user }) => ({ rows: 'synchronisations' + api.query(narrowed()), diagnosis: ['findings', 5], globals: api.may(user, 'administrator') && ['global-parameters', 5] });
+  asks = ({ user }) => ({ rows: 'synchronisations' + api.query(narrowed()), diagnosis: ['findings', 5], access, globals: api.may(user, 'administrator') && ['global-parameters', 5] });
 
-  show({ rows, globals, diagnosis }) {
+  show({ rows, globals, diagnosis, access: seen }) {
     const limit = Number(globals?.find((g) => g.name === throughput)?.value ?? 0);
     const running = rows.filter((s) => s.running).length;
     const may = api.may(this.where.user, 'administrator');
@@ -25,7 +26,8 @@ class Synchronisations extends View {
         about: rows.length > 0 && `${plural('queue', rows.length)} with mirrors that lack messages; ${count(running)} being synchronised`,
         actions: may && button(limit > 0 ? `At most ${limit / mega} MB a second` : 'Limit the rate', () => throttle(limit, () => this.refresh())),
       }),
-      panel(null, {}, rows.length === 0 ? nothingToCopy(diagnosis) : table([
+      rows.length > 0 && partlyShown(seen, 'Mirrors'),
+      panel(null, {}, rows.length === 0 ? notShown(seen, 'Mirrors') || nothingToCopy(diagnosis) : table([
         { head: 'Queue', cell: (s) => queueName({ vhost: s.vhost, name: s.queue }), class: 'name' },
         { head: 'From', from: 'm', cell: (s) => shortNode(s.node, [s.node, ...s.mirrors]) },
         { head: 'To', from: 's', cell: (s) => s.mirrors.map((m) => shortNode(m, [s.node, ...s.mirrors])).join(', ') },
@@ -70,6 +72,6 @@ function throttle(limit, changed) {
 export function progress(s) {
   if (!s.running) return [badge('warn', 'not synchronised'), h('small', { class: 'quiet block' }, `${plural('message', s.queue_messages)} in the queue. Waits for ${s.waits_for}.`)];
   const all = s.messages + s.messages_to_go;
-  return [meter(s.messages / Math.max(1, all)), h('small', { class: 'quiet block' }, `${count(s.messages)} of ${count(all)} messages, ${bytes(s.bytes)}`),
+  return [meter(s.messages / Math.max(1, all)), h('small', { class: 'quiet block' }, `${count(s.messages)} of ${plural('message', all)}, ${bytes(s.bytes)}`),
     s.waits_for && h('small', { class: 'quiet block' }, `Waits for ${s.waits_for}.`)];
 }

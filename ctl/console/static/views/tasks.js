@@ -33,10 +33,7 @@ const causes = (task) => task.causes.map((c) => h('p', { class: 'second small' }
  */
 export function ask(browsing, route, orderOf, { select: conditions = browsing.meant, ...options }) {
   const order = (/** @type {any} */ values) => ({ select: { ...conditions, limit: values.total || undefined }, ...orderOf(values) });
-  const give = (/** @type {object} */ body) => api.post(`${browsing.at}/${route}`, body).catch((error) => {
-    if (error.message.startsWith('Access refused')) error.message += ` You need the permission to read this queue${route !== 'messages/delete' ? ', and to write to amq.default' : ''}.`;
-    throw error;
-  });
+  const give = (/** @type {object} */ body) => api.post(`${browsing.at}/${route}`, body);
   dialog({
     ...options,
     preview: async (values) => {

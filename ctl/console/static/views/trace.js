@@ -1,5 +1,6 @@
 // The messages of a virtual host as they are published and delivered.
 
+import { access, notShown } from '../lib/access.js';
 import * as api from '../lib/api.js';
 import { chosen } from '../lib/choices.js';
 import { h } from '../lib/dom.js';
@@ -30,7 +31,7 @@ class Trace extends View {
   #count = 0;
   #paintPlanned = false;
 
-  asks = () => ({ vhosts: 'vhosts?columns=name,tracing' });
+  asks = () => ({ vhosts: 'vhosts?columns=name,tracing', access });
 
   disconnectedCallback() {
     super.disconnectedCallback();
@@ -38,12 +39,13 @@ class Trace extends View {
   }
 
   /**
-   * @param {{vhosts: VHost[]}} data
+   * @param {{vhosts: VHost[], access: import('../lib/access.js').Access}} data
    * @param {{query: Record<string, string>}} where
    */
-  show({ vhosts }, { query }) {
+  show({ vhosts: all, access: seen }, { query }) {
+    const vhosts = all.filter((one) => seen.listed.includes(one.name));
     const v = vhosts.find((one) => one.name === (query.vhost ?? chosen('vhost'))) ?? vhosts[0];
-    if (!v) return [head('Live messages'), panel(null, {}, empty('You may use no virtual host', null))];
+    if (!v) return [head('Live messages'), panel(null, {}, notShown(seen, 'Messages'))];
     this.#follow(v.tracing && this.isConnected ? v.name : undefined);
     const administrator = api.may(this.where.user, 'administrator');
     /** @param {boolean} tracing */

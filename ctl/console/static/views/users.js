@@ -98,6 +98,7 @@ class User extends View {
         const present = () => api.get(at).catch((error) => { if (error.status === 404) return user; throw error; }); // the change then says that the user is gone
         const tags = JSON.stringify(after) === JSON.stringify(user.tags) ? undefined : retagged((await present()).tags, user.tags, after);
         await api.post(at + '/change', { password: v.password || undefined, tags }, consent);
+        if (v.password && user.name === this.where.user.name && api.usesPassword()) api.signOut('Your password is changed. Sign in with the new one.');
         this.refresh();
       },
     });

@@ -144,8 +144,13 @@ func descriptor(nc net.Conn) (number int) {
 	return number
 }
 
-// Data is the connection through which the meter reads.
-func (m *Meter) Data() net.Conn { return m.data }
+// Gather lets the socket pause before a read, as socket.Conn describes. The pause lies beneath TLS, since only the socket knows when all
+// input has been read. Gather has no effect on a connection that cannot pause.
+func (m *Meter) Gather(pause func() time.Duration) {
+	if s, ok := m.spoolConn.Conn.(interface{ Gather(func() time.Duration) }); ok {
+		s.Gather(pause)
+	}
+}
 
 // ResetOnClose makes Close send a TCP reset instead of an orderly end of the stream.
 func (m *Meter) ResetOnClose() {

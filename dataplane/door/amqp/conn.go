@@ -94,7 +94,6 @@ func (c *conn) Read(b []byte) (int, error) {
 		c.unread = c.unread[n:]
 		return n, nil
 	}
-	c.gather() // may pause briefly, so that one read gets more input
 	if c.timeout > 0 {
 		if err := c.nc.SetReadDeadline(time.Now().Add(c.timeout)); err != nil {
 			return 0, err

@@ -20,12 +20,6 @@ const (
 	minGathered = 4
 )
 
-// gatherer is a socket that can tell whether all input has been read, and can pause so that more input gathers; see socket.Conn.
-type gatherer interface {
-	Drained() bool
-	Gather(time.Duration)
-}
-
 // readCoalescer decides when the reader pauses.
 type readCoalescer struct {
 	streak int  // consecutive commands whose channels had at least gatherDepth messages open
@@ -72,9 +66,10 @@ func (ch *channel) depth(id uint32) int {
 	return 0
 }
 
-// gather pauses before a read from the client, if the socket has no more input and a pause is due.
-func (c *conn) gather() {
-	if g, ok := c.nc.Data().(gatherer); ok && g.Drained() && c.coalescer.shouldPause() {
-		g.Gather(gatherPause)
+// pause returns how long the socket waits before its next read, now that all input has been read.
+func (g *readCoalescer) pause() time.Duration {
+	if g.shouldPause() {
+		return gatherPause
 	}
+	return 0
 }

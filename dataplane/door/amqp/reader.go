@@ -34,6 +34,7 @@ type assembly struct {
 // AMQP error fails the connection, after which frames are discarded until the client's close-ok.
 func (c *conn) read() error {
 	c.readFilledBuffer = false // a large login is no reason for a large buffer
+	c.nc.Gather(c.coalescer.pause)
 	for {
 		if c.readFilledBuffer {
 			c.enlargeBuffer()

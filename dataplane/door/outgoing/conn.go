@@ -10,6 +10,7 @@ import (
 
 	"warren/dataplane/base/deque"
 	"warren/dataplane/base/files/spool"
+	"warren/dataplane/base/network/socket"
 )
 
 // Conn is a connection whose output can be diverted to the spool on disk, so that a slow peer does not keep messages in memory. While it is
@@ -40,7 +41,7 @@ func Wrap(nc net.Conn) *Conn { return &Conn{Conn: nc} }
 
 type listener struct{ net.Listener }
 
-// NewListener wraps the connections of a listener.
+// NewListener wraps the connections of a listener that lies beneath TLS or WebSockets.
 func NewListener(inner net.Listener) net.Listener { return listener{inner} }
 
 // Accept implements net.Listener.
@@ -49,7 +50,7 @@ func (l listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return Wrap(nc), nil
+	return Wrap(socket.WrapBelowLayer(nc)), nil
 }
 
 // NetConn is the connection that was wrapped.

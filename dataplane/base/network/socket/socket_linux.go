@@ -1,7 +1,6 @@
 package socket
 
 import (
-	"io"
 	"net"
 	"syscall"
 	"time"
@@ -24,7 +23,13 @@ type Conn struct {
 	unwritten []unix.Iovec // the part of vecs that is not written yet
 
 	tryOnce func(fd uintptr) // writeOnce, stored so that TryWrite does not allocate
-	drained bool
+
+	drained bool                 // the last read has emptied the socket's receive buffer
+	pause   func() time.Duration // see Gather; may be nil
+
+	readsAhead bool         // see WrapBelowLayer
+	ahead      []byte       // what was read ahead, and not yet returned by Read
+	borrowed   *aheadBuffer // holds ahead; nil if ahead is empty
 }
 
 // transfer is the state of the current read or write. try is stored once, because creating the function value for each call would allocate.
@@ -39,7 +44,7 @@ type transfer struct {
 func Wrap(c net.Conn) net.Conn {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
-		return c // TLS reads and writes in larger steps anyway
+		return c
 	}
 	raw, err := tcp.SyscallConn()
 	if err != nil {
@@ -50,68 +55,17 @@ func Wrap(c net.Conn) net.Conn {
 	return s
 }
 
+// WrapBelowLayer is Wrap for a connection below TLS or a WebSocket. Such a layer reads one record at a time, so the connection reads ahead.
+func WrapBelowLayer(c net.Conn) net.Conn {
+	c = Wrap(c)
+	if s, ok := c.(*Conn); ok {
+		s.readsAhead = true
+	}
+	return c
+}
+
 // NetConn is the connection that was wrapped.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
-
-// Read implements net.Conn.
-func (c *Conn) Read(b []byte) (int, error) {
-	if len(b) == 0 {
-		return 0, nil
-	}
-	t := &c.in
-	t.b, t.n, t.errno = b, 0, 0
-	err := c.raw.Read(t.try)
-	t.b, c.drained = nil, t.n < len(b)
-	switch {
-	case err != nil:
-		return 0, err
-	case t.errno != 0:
-		return 0, c.opError("read", t.errno)
-	case t.n == 0:
-		return 0, io.EOF
-	}
-	return t.n, nil
-}
-
-// Drained reports whether the last Read has emptied the socket's receive buffer.
-func (c *Conn) Drained() bool { return c.drained }
-
-// gatherBytes is how much may arrive during Gather before the kernel tells Go's poller of it.
-const gatherBytes = 64 << 10
-
-// Gather lets the reader sleep for d while input accumulates, without a thread being woken for each packet.
-func (c *Conn) Gather(d time.Duration) {
-	c.setReadableAt(gatherBytes)
-	time.Sleep(d)
-	c.setReadableAt(1)
-}
-
-// setReadableAt sets how many bytes make the connection readable. That fails only if it is closed, which the next Read reports.
-func (c *Conn) setReadableAt(bytes int32) {
-	_ = c.raw.Control(func(fd uintptr) { setLowWater(fd, bytes) })
-}
-
-func setLowWater(fd uintptr, bytes int32) {
-	_, _, _ = unix.RawSyscall6(unix.SYS_SETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, uintptr(unsafe.Pointer(&bytes)), unsafe.Sizeof(bytes), 0)
-}
-
-// read reads into c.in. It returns false if no data are there, so that the poller calls it again.
-func (c *Conn) read(fd uintptr) bool {
-	t := &c.in
-	for {
-		n, _, errno := unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&t.b[0])), uintptr(len(t.b)))
-		switch errno {
-		case unix.EINTR:
-			continue
-		case unix.EAGAIN:
-			return false
-		case 0:
-			t.n = int(n)
-		}
-		t.errno = errno
-		return true
-	}
-}
 
 // Write implements net.Conn.
 func (c *Conn) Write(b []byte) (int, error) {

@@ -2,30 +2,52 @@ package socket
 
 import (
 	"io"
+	"sync"
 	"testing"
+	"testing/iotest"
 	"time"
+
+	"warren/metadata/base/must"
 )
 
-// After Gather a single byte wakes the reader again.
+// The reader pauses only when it has read all input, and a single byte wakes it afterwards.
 func TestGather(t *testing.T) {
 	a, b := pair(t)
-	c := b.(*Conn)
-	if err := c.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
-		t.Fatal(err)
+	c, pauses := b.(*Conn), 0
+	must.Succeed(t, c.SetReadDeadline(time.Now().Add(time.Minute)))
+	c.Gather(func() time.Duration {
+		pauses++
+		return time.Microsecond
+	})
+	for i, step := range []struct{ room, pauses int }{{1, 0}, {2, 0}, {2, 1}} {
+		var writer sync.WaitGroup
+		writer.Go(func() { _, _ = a.Write([]byte{1}) }) // the read below fails without that byte
+		n, err := c.Read(make([]byte, step.room))
+		if n != 1 || err != nil || pauses != step.pauses {
+			t.Errorf("read %d returned %d and %v, after %d pauses", i, n, err, pauses)
+		}
+		writer.Wait()
 	}
-	for _, room := range []int{1, 2} {
-		c.Gather(time.Microsecond)
-		written := make(chan error)
-		go func() {
-			_, err := a.Write([]byte{1})
-			written <- err
-		}()
-		if n, err := c.Read(make([]byte, room)); n != 1 || err != nil || c.Drained() != (room > 1) {
-			t.Errorf("room for %d: read %d, %v, drained %v", room, n, err, c.Drained())
-		}
-		if err := <-written; err != nil {
-			t.Fatal(err)
-		}
+}
+
+// A layer's small reads are served from one read of the socket, and no pause comes between them.
+func TestConnectionBelowALayerReadsAhead(t *testing.T) {
+	a, b := pair(t)
+	c := WrapBelowLayer(b.(*Conn).NetConn()).(*Conn)
+	c.Gather(func() time.Duration {
+		t.Error("the reader pauses although it has input")
+		return 0
+	})
+	const sent = "three short records"
+	_, err := io.WriteString(a, sent)
+	must.Succeed(t, err)
+	got := make([]byte, len(sent))
+	_, err = io.ReadFull(c, got[:5])
+	must.Succeed(t, err)
+	must.Succeed(t, c.Close()) // the rest can only come from the first read
+	_, err = io.ReadFull(iotest.OneByteReader(c), got[5:])
+	if err != nil || string(got) != sent || c.borrowed != nil {
+		t.Errorf("read %q and %v, and still has a buffer: %t", got, err, c.borrowed != nil)
 	}
 }
 

@@ -160,8 +160,8 @@ func (p proxyNode) QueueExisted(id backingqueue.ID) (had bool) {
 }
 
 // Send implements queueproxy.Node.
-func (p proxyNode) Send(to protocol.NodeID, id backingqueue.ID, m protocol.Message) (room int64) {
-	return p.inc.relay.ToMaster(to, id, m)
+func (p proxyNode) Send(to protocol.NodeID, id backingqueue.ID, m protocol.Message, more bool) (room int64) {
+	return p.inc.relay.ToMaster(to, id, m, more)
 }
 
 // LetterAnswered implements queueproxy.Node.

@@ -214,7 +214,7 @@ type ChannelBackend interface {
 	// closes.
 	Settle(o Outcome, tokens []Token)
 	// Flush ends a series of Publish and Settle calls, and makes the backend send the work that it has batched. It is called before the
-	// channel waits for anything, and before any other method.
+	// channel waits for anything, and before any other method except Get, which sends that work with its request.
 	Flush()
 
 	ExchangeDeclare(ctx context.Context, d ExchangeDeclare) error

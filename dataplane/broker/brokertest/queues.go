@@ -252,7 +252,7 @@ func (q *Queues) QueueExisted(id backingqueue.ID) (had bool) {
 }
 
 // Send implements queueproxy.Node.
-func (q *Queues) Send(to protocol.NodeID, id backingqueue.ID, msg protocol.Message) (room int64) {
+func (q *Queues) Send(to protocol.NodeID, id backingqueue.ID, msg protocol.Message, _ bool) (room int64) {
 	q.post(func() {
 		if m := q.masters[id]; m != nil && m.self == to && to.Name != q.lost {
 			q.check(m.process.Handle(protocol.NodeID{Name: Self, Incarnation: 1}, msg))

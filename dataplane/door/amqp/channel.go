@@ -168,7 +168,9 @@ func (ch *channel) handleCommand(ctx context.Context, c *command) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		ch.backend.Flush()
+		if c.id != codec.IDBasicGet { // a worker's last acknowledgement leaves for the queue together with its next get
+			ch.backend.Flush()
+		}
 		if err = ch.waitRoom(ctx); err == nil {
 			err = ch.callMethod(ctx, c.m)
 		}

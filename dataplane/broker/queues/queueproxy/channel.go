@@ -324,8 +324,11 @@ func (c *Channel) Cancel(ctx context.Context, p *Proxy, tag string) error {
 	return err
 }
 
-// Get fetches one message, or nil if the queue is empty. remaining is how many are ready after it.
+// Get fetches one message, or nil if the queue is empty. remaining is how many are ready after it. Get includes Flush: what is batched
+// for p leaves in one write with the request.
 func (c *Channel) Get(ctx context.Context, p *Proxy, noAck bool) (d *origin.Delivery, remaining uint64, err error) {
+	c.corked = slices.DeleteFunc(c.corked, func(other *Proxy) bool { return other == p })
+	c.Flush()
 	c.noteConsuming(p)
 	r, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.Get(c.key, noAck) })
 	if err != nil {

@@ -446,7 +446,7 @@ func (n *slowNode) QueueExisted(id backingqueue.ID) bool {
 	return n.knows && n.Queues.QueueExisted(id)
 }
 
-func (n *slowNode) Send(_ protocol.NodeID, _ backingqueue.ID, m protocol.Message) int64 {
+func (n *slowNode) Send(_ protocol.NodeID, _ backingqueue.ID, m protocol.Message, _ bool) int64 {
 	n.sent <- m
 	return 1
 }

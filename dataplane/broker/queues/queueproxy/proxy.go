@@ -171,7 +171,8 @@ func (p *Proxy) closeChannel(c *Channel) {
 func (p *Proxy) processOutputs() {
 	for outs := p.core.Outputs(); len(outs) > 0; outs = p.core.Outputs() {
 		for i := range outs {
-			p.output(&outs[i])
+			more := i+1 < len(outs) && outs[i+1].Kind == origin.Send && outs[i+1].To == outs[i].To
+			p.output(&outs[i], more)
 		}
 	}
 	if len(p.settledCallback) > 0 {
@@ -179,11 +180,12 @@ func (p *Proxy) processOutputs() {
 	}
 }
 
-// output carries out one output of the core. After a send, it tells the core how much room the link has left.
-func (p *Proxy) output(o *origin.Output) {
+// output carries out one output of the core. After a send, it tells the core how much room the link has left. more is as in
+// Node.Send.
+func (p *Proxy) output(o *origin.Output, more bool) {
 	switch o.Kind {
 	case origin.Send:
-		p.core.SetLinkRoom(o.To, p.table.cfg.Node.Send(o.To, p.id, o.Message))
+		p.core.SetLinkRoom(o.To, p.table.cfg.Node.Send(o.To, p.id, o.Message, more))
 	case origin.LetterAnswered: // the queue has answered a dead letter
 		p.table.cfg.Node.LetterAnswered(p.id, o.Letter, o.Code)
 	case origin.Replied:

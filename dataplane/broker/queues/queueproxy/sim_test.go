@@ -69,11 +69,11 @@ type simNode struct {
 	s *sim
 }
 
-func (n simNode) Send(to protocol.NodeID, id backingqueue.ID, m protocol.Message) int64 {
+func (n simNode) Send(to protocol.NodeID, id backingqueue.ID, m protocol.Message, more bool) int64 {
 	if to != self && !n.s.linked {
 		return 0
 	}
-	room := n.Queues.Send(to, id, m)
+	room := n.Queues.Send(to, id, m, more)
 	if to != self && n.s.r.IntN(3) == 0 {
 		n.s.full = append(n.s.full, id)
 		return 0

@@ -30,8 +30,9 @@ type Node interface {
 	QueueExisted(backingqueue.ID) bool
 	// Send sends a message to the queue process on a node, which may be this one. Messages to one node keep their order. If the link has
 	// ended, the message is dropped; LinkDown and LinkUp follow, and the proxy begins a new session. room is how many more bytes the link
-	// can take now. If it is not positive, Table.LinkRoom follows, unless the link ends.
-	Send(to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64)
+	// can take now. If it is not positive, Table.LinkRoom follows, unless the link ends. more says that another message to that node
+	// follows at once, so that both can share a write.
+	Send(to protocol.NodeID, queue backingqueue.ID, m protocol.Message, more bool) (room int64)
 	// LetterAnswered reports the result of PublishLetter for a dead letter. code is 0 if the queue has stored it.
 	LetterAnswered(target backingqueue.ID, letter backingqueue.OriginID, code protocol.Code)
 }
@@ -241,10 +242,10 @@ func (t *Table) Receive(from protocol.NodeID, id backingqueue.ID, m protocol.Mes
 		// A master that is about to move sends a Pause, and waits for a receipt from every node. So a Pause or a Resume is answered even if
 		// there is no proxy.
 		if receipt := protocol.ReceiptFor(m); receipt != nil { // this node's clients hold nothing of the queue
-			t.cfg.Node.Send(from, id, receipt)
+			t.cfg.Node.Send(from, id, receipt, false)
 			return
 		}
-		if _, ready := m.(*protocol.Ready); !ready || t.keepEarlyReady(id, pendingReady{from, m}) {
+		if !needsAttachment(m) || t.keepEarlyReady(id, pendingReady{from, m}) {
 			return
 		}
 		if _, known := t.cfg.Node.Queue(id); !known {
@@ -262,6 +263,13 @@ func (t *Table) Receive(from protocol.NodeID, id backingqueue.ID, m protocol.Mes
 	if attached && !p.handedOut.Load() {
 		t.dropUnused(p)
 	}
+}
+
+// needsAttachment reports whether m asks even a node that does not use the queue to attach. That is so for each announcement of a master,
+// except that of a new queue, which waits for no node and has no channels from an earlier term to close.
+func needsAttachment(m protocol.Message) bool {
+	ready, ok := m.(*protocol.Ready)
+	return ok && (ready.Wait || ready.Epoch > 1)
 }
 
 // dropUnused drops a proxy that was made only to tell a new master that this node's clients hold nothing. If the master

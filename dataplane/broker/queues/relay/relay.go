@@ -74,13 +74,13 @@ type Endpoint struct {
 }
 
 // ToMaster sends a message from a proxy on this node to a queue's master. room is how many more bytes may be sent before the sender must
-// wait for LinkRoom.
-func (l *Endpoint) ToMaster(to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64) {
+// wait for LinkRoom. more says that another message to that node follows at once, and takes this one along.
+func (l *Endpoint) ToMaster(to protocol.NodeID, queue backingqueue.ID, m protocol.Message, more bool) (room int64) {
 	if to == l.Self {
 		l.Masters.Deliver(l.Self, queue, m)
 		return math.MaxInt64
 	}
-	return l.Relay.send(FrameToMaster, laneToMaster, to, queue, m)
+	return l.Relay.send(FrameToMaster, laneToMaster, to, queue, m, more)
 }
 
 // ToProxy sends a message from a master on this node to the queue's proxy on a node. room is how many more bytes may be sent before the
@@ -90,7 +90,7 @@ func (l *Endpoint) ToProxy(to protocol.NodeID, queue backingqueue.ID, m protocol
 		l.Proxies.Receive(l.Self, queue, m)
 		return math.MaxInt64
 	}
-	return l.Relay.send(FrameToProxy, laneToProxy, to, queue, m)
+	return l.Relay.send(FrameToProxy, laneToProxy, to, queue, m, false)
 }
 
 // Relay sends and receives the messages over the links of a node. Its methods may be called from any goroutine.
@@ -139,8 +139,8 @@ func New(log *slog.Logger, links *link.Transport, currentLocal func() *Endpoint)
 }
 
 // send queues a message of the queue protocol on the link to a node, and returns how many more bytes the link takes. The link is flushed at
-// once, except for a lazy confirm, for which no publisher waits.
-func (r *Relay) send(kind link.FrameKind, lane uint8, to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64) {
+// once, except for a lazy confirm, for which no publisher waits, and for a message after which more follow.
+func (r *Relay) send(kind link.FrameKind, lane uint8, to protocol.NodeID, queue backingqueue.ID, m protocol.Message, more bool) (room int64) {
 	head := binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen64), uint64(queue))
 	info, _ := r.links.Peer(to.Name)
 	left, err := r.links.Queue(info.ID, link.Flow{Queue: uint64(queue), Lane: lane}, kind, protocol.Parts(head, m)...)
@@ -149,7 +149,7 @@ func (r *Relay) send(kind link.FrameKind, lane uint8, to protocol.NodeID, queue 
 	}
 	if confirm, ok := m.(*protocol.Confirm); ok && confirm.CanBeDelayed() {
 		r.links.FlushSoon(info.ID)
-	} else {
+	} else if !more {
 		r.links.FlushNow(info.ID)
 	}
 	return int64(left)

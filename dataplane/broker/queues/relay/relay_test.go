@@ -102,13 +102,13 @@ func pair(t *testing.T) (a, b *node) {
 func TestQueueMessages(t *testing.T) {
 	a, b := pair(t)
 	m := &protocol.Hello{}
-	if room := a.ToMaster(a.Self, 7, m); room != math.MaxInt64 {
+	if room := a.ToMaster(a.Self, 7, m, false); room != math.MaxInt64 {
 		t.Errorf("room for %d bytes on the same node", room)
 	}
 	a.expect(t, "master 7: *protocol.Hello from a")
 	a.ToProxy(a.Self, 7, m)
 	a.expect(t, "proxy 7: *protocol.Hello from a")
-	if room := a.ToMaster(b.Self, 8, m); room <= 0 || room == math.MaxInt64 {
+	if room := a.ToMaster(b.Self, 8, m, false); room <= 0 || room == math.MaxInt64 {
 		t.Errorf("room for %d bytes on a link", room)
 	}
 	b.expect(t, "master 8: *protocol.Hello from a")
@@ -119,10 +119,13 @@ func TestQueueMessages(t *testing.T) {
 // Who filled a flow is told when it has room again, and nobody else.
 func TestRoom(t *testing.T) {
 	a, b := pair(t)
+	toMaster := func(to protocol.NodeID, queue backingqueue.ID, m protocol.Message) int64 {
+		return a.ToMaster(to, queue, m, false)
+	}
 	for _, tc := range []struct {
 		send func(protocol.NodeID, backingqueue.ID, protocol.Message) int64
 		want string
-	}{{a.ToMaster, "proxy 7: room true to b"}, {a.ToProxy, "master 7: room true to b"}} {
+	}{{toMaster, "proxy 7: room true to b"}, {a.ToProxy, "master 7: room true to b"}} {
 		b.reading.Lock()
 		for room := int64(1); room > 0; {
 			room = tc.send(b.Self, 7, &protocol.Publish{Items: []protocol.PublishItem{{Message: message.Message{Body: make([]byte, 64<<10)}}}})
@@ -163,7 +166,7 @@ func TestAbsent(t *testing.T) {
 		t.Error("of the clients of b, x alone awaits replies")
 	}
 	b.absent.Store(true)
-	a.ToMaster(b.Self, 7, &protocol.Hello{})
+	a.ToMaster(b.Self, 7, &protocol.Hello{}, false)
 	if a.Relay.AwaitsReplies(t.Context(), "b", "amq.rabbitmq.reply-to.x") {
 		t.Error("a client of a node that is absent awaits replies")
 	}

@@ -10,12 +10,10 @@ import (
 )
 
 // This file bounds the memory that messages take, by two limits. The budget (Options.Budget) is for all messages in memory. The cache
-// (Options.Cache) is for those of them that are also on disk, and is not the kernel's page cache. To page a message out is to drop it from
-// memory, after which Get reads it from disk.
+// (cache.go) is for those of them that are also on disk. To page a message out is to drop it from memory, after which Get reads it from
+// disk.
 
 const (
-	// DefaultCache is the default limit, in bytes, on the memory of messages that are also on disk.
-	DefaultCache = 16 << 20
 	// pageStep is how many bytes of a queue are paged out at a time under its lock.
 	pageStep = 4 << 20
 	// segmentBits are the bits of a file ID of which at least one is set if the file is not a journal file.
@@ -67,28 +65,9 @@ func (s *Store) page() error {
 	}
 }
 
-// keepInPageCache reports whether the messages of the commit that begins should stay in the page cache. That is so if the store's own cache is
-// full and a master has published since the last commit. Mirrors do not read their messages, so the page cache would only cost them a copy
-// and new memory.
-func (s *Store) keepInPageCache() bool { return s.published.Swap(false) && s.cached.Load() > s.o.Cache }
-
-// shrinkCache drops messages from memory that are also on disk, until they fit into Options.Cache, so that a long backlog does not take the
-// memory that other queues need.
-func (s *Store) shrinkCache() {
-	over := s.cached.Load() - s.o.Cache
-	if over <= 0 {
-		return
-	}
-	over += s.o.Cache / 8 // free extra, so that this is not repeated for every message
-	for _, q := range s.byMemory() {
-		for over > 0 && !s.stopping.Load() {
-			n, _ := q.pageOut(min(over, pageStep), true) // cannot fail, because it writes nothing
-			if n == 0 {
-				break
-			}
-			over -= n
-		}
-	}
+// hasTooMuchInMemory reports whether the pager has work.
+func (s *Store) hasTooMuchInMemory() bool {
+	return s.ram.Load() > s.budget.Load() || s.cached.Load() > s.cacheLimit()
 }
 
 // byMemory returns the queues that have messages in memory, the one with most first.
@@ -272,7 +251,9 @@ func (s *Store) Usage() (Usage, error) {
 	if s.space.nearAlarm.Load() || s.workLeftUndone.Load() {
 		s.signal(s.wakeJanitor)
 	}
-	if u.Bodies > u.Budget { // The pager may have found no disk space, and waiting publishers cause no commit that would wake it again.
+	s.ageCache()
+	// The pager may have found no disk space, and neither waiting publishers nor an idle node cause a commit that would wake it.
+	if s.hasTooMuchInMemory() {
 		s.signal(s.wakePager)
 	}
 	sp, err2 := s.fs.Space(s.o.Dir)

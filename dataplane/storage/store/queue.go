@@ -29,6 +29,8 @@ type queue struct {
 	st *Store
 	id backingqueue.ID
 
+	readUntil atomic.Int64 // the first period of the cache (cacheSizer) in which the queue does not count as being read
+
 	mu       sync.Mutex
 	durable  bool
 	stream   *journal.Stream

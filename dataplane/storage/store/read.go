@@ -97,6 +97,7 @@ func (c *cursor) GetWithin(seq uint64, most int64) (backingqueue.Entry, int64, b
 
 // Get implements backingqueue.Queue.
 func (h *handle) Get(seq uint64) (e backingqueue.Entry, ok bool, err error) {
+	h.q.noteRead()
 	e, _, ok, err = h.get(&h.readerState, seq, math.MaxInt64)
 	return e, ok, err
 }
@@ -120,6 +121,7 @@ func (h *handle) fetch(
 			return backingqueue.Entry{}, 0, false, err
 		}
 		it, ok := h.q.idx.get(seq)
+		queueBytes := h.q.bytes
 		h.q.mu.Unlock()
 		if !ok {
 			return backingqueue.Entry{}, 0, false, nil
@@ -135,6 +137,9 @@ func (h *handle) fetch(
 		}
 		err := h.load(by, seq, it.slot, &e)
 		if err == nil {
+			if by == &h.readerState && it.file&segmentBits == 0 { // other readers, such as a backup, read a message only once
+				h.q.st.noteCacheMiss(int64(it.size), queueBytes)
+			}
 			if _, known := it.priority.Get(); !known {
 				h.q.learnPriority(seq, it.slot, e.Message.Priority)
 			}

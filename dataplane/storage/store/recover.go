@@ -118,7 +118,7 @@ func (s *Store) committed(rotated bool) {
 		s.burst.turn()
 		s.signal(s.wakeJanitor)
 	}
-	if s.ram.Load() > s.budget.Load() || s.cached.Load() > s.o.Cache {
+	if s.hasTooMuchInMemory() {
 		s.signal(s.wakePager)
 	}
 	s.trimCoverIfShort()

@@ -33,7 +33,8 @@ type Options struct {
 	Budget int64
 	// Pools limits the store's other memory. Reads use the pools DiskReads and ReadAhead, and compaction uses Maintenance.
 	Pools memory.Pools
-	// Cache is how many bytes of memory may be taken by messages that are also on disk; 0 means DefaultCache.
+	// Cache is how many bytes of memory may be taken by messages that are also on disk, before the cache grows (cache.go). 0 means
+	// DefaultCache.
 	Cache int64
 	// JournalFileSize bounds a journal file and a pack, in bytes; 0 means journal.DefaultFileSize, or less on a small disk.
 	JournalFileSize int64
@@ -85,6 +86,7 @@ type Store struct {
 
 	ram    atomic.Int64 // bytes of messages in memory, including their overhead
 	cached atomic.Int64 // The part of ram that is also on disk, or will be with the next commit.
+	sizer  cacheSizer
 	// published says that a master has accepted a publish since the last commit.
 	published atomic.Bool
 	ahead     readAhead

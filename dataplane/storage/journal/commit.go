@@ -46,6 +46,7 @@ func (j *Journal) commitLoop() {
 		gen := j.gen
 		j.gen++
 		j.mu.Unlock()
+		j.copying[gen%2].Wait()
 		if last {
 			j.finishAtClose()
 			return
@@ -126,7 +127,6 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	file, parts, bytes := chunks[0].file, make([][]byte, 0, 4), 0
 	for i := range chunks {
 		c := &chunks[i]
-		copy(c.buf, c.uncopied) // a long body is copied only now, outside the lock
 		bytes += len(c.buf) - c.repeatedBytes
 		whole := c.buf[:len(c.buf)-len(c.rest())]
 		if i+1 == len(chunks) {

@@ -120,9 +120,11 @@ type chunk struct {
 	off           int64
 	repeatedBytes int // how many leading bytes repeat the previous chunk
 	buf           []byte
-	// uncopied is a part of a long body that fills all of buf. The committer copies it, so that Put need not hold the lock that long.
-	uncopied []byte
 }
+
+// reservation is room in a chunk for a part of a body. Put copies that part after it has released the lock, so that a long body holds up
+// neither the other queues nor the committer.
+type reservation struct{ room, part []byte }
 
 // end is where the chunk ends in its file.
 func (c *chunk) end() int64 { return c.off + int64(len(c.buf)) }
@@ -167,6 +169,10 @@ type Journal struct {
 	closing         bool
 	err             error // the failure that has ended the journal
 	full            error // why the current batch is waiting for disk space; nil if it is not
+
+	// copying counts the calls of Put that have yet to fill their reservations. The index is the parity of the batch's number, since the
+	// committer waits for one batch while the next one gathers.
+	copying [2]sync.WaitGroup
 
 	spareItems []byte // a used buffer of digest items, for reuse
 
@@ -218,15 +224,16 @@ func newJournal(o Options) *Journal {
 // While the disk is full, such a record is refused with backingqueue.ErrFull.
 func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos, error) {
 	sum := record.Checksum(head, body)
-	length := len(head) + len(body)
 	j.mu.Lock()
-	defer j.mu.Unlock()
-	if err := j.checkWritable(); err != nil {
+	err := j.checkWritable()
+	if err == nil && entry {
+		err = j.full
+	}
+	if err != nil {
+		j.mu.Unlock()
 		return Pos{}, err
 	}
-	if entry && j.full != nil {
-		return Pos{}, j.full
-	}
+	length, reserved := len(head)+len(body), make([]reservation, 0, 2)
 	largeEntry := entry && length >= j.o.LargeEntrySize
 	laneFull := s.lane != nil && s.lane.size > s.lane.limit
 	if largeEntry || laneFull {
@@ -237,25 +244,40 @@ func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos
 	if s.lane != nil {
 		pos, file = s.lane.put(head, body, sum), s.lane.file
 	} else {
-		pos, file = j.batch(head, body, sum)
+		pos, file, reserved = j.batch(head, body, sum, reserved)
 	}
 	if entry {
 		file.live.Add(1)
 		file.wanted.Add(int64(pos.Size))
 	}
 	j.noteStreamChange(s, lsn)
+	j.unlockAndFill(reserved)
 	return pos, nil
 }
 
-// batch copies a record into the batch that is being gathered.
-func (j *Journal) batch(head, body []byte, sum uint32) (Pos, *File) {
+// unlockAndFill releases j.mu, and then fills reservations in the batch that is being gathered.
+func (j *Journal) unlockAndFill(reserved []reservation) {
+	if len(reserved) == 0 {
+		j.mu.Unlock()
+		return
+	}
+	copying := &j.copying[j.gen%2]
+	copying.Add(1)
+	j.mu.Unlock()
+	for _, r := range reserved {
+		copy(r.room, r.part)
+	}
+	copying.Done()
+}
+
+// batch puts a record into the batch that is being gathered, and appends to reserved what the caller has yet to copy.
+func (j *Journal) batch(head, body []byte, sum uint32, reserved []reservation) (Pos, *File, []reservation) {
 	length := len(head) + len(body)
 	c := j.room(length + record.MaxOverhead)
 	file, off := c.file, c.end()
 	size := file.frames.FrameSize() + length
 	c.buf = file.frames.AppendFrame(c.buf, off, length, sum)
-	j.appendToBatch(head, false)
-	j.appendToBatch(body, true)
+	reserved = j.appendToBatch(body, j.appendToBatch(head, reserved))
 	file.size.Add(int64(size))
 	if j.o.Digests != "" {
 		file.digester.Add(head)
@@ -264,7 +286,7 @@ func (j *Journal) batch(head, body []byte, sum uint32) (Pos, *File) {
 	if j.pending >= autoCommitBytes {
 		j.requestCommit()
 	}
-	return Pos{File: file.ID, Off: uint32(off), Size: uint32(size)}, file
+	return Pos{File: file.ID, Off: uint32(off), Size: uint32(size)}, file, reserved
 }
 
 // Touch records a change of the stream that needs no record. The change lsn becomes durable together with the records that were put before
@@ -348,20 +370,21 @@ func (j *Journal) room(size int) *chunk {
 	return &j.chunks[len(j.chunks)-1]
 }
 
-// appendToBatch appends p to the batch, and adds chunks as they fill up. unchanging promises that p stays as it is. Buffers that p fills
-// completely are then copied later by the committer, outside the lock.
-func (j *Journal) appendToBatch(p []byte, unchanging bool) {
+// appendToBatch appends p to the batch, and adds chunks as they fill up. For most of a long p it only makes room, and appends that to
+// reserved.
+func (j *Journal) appendToBatch(p []byte, reserved []reservation) []reservation {
 	for {
 		c := &j.chunks[len(j.chunks)-1]
-		n := min(len(p), cap(c.buf)-len(c.buf))
-		if unchanging && n == cap(c.buf) {
-			c.buf, c.uncopied = c.buf[:n], p[:n]
-		} else {
-			c.buf = append(c.buf, p[:n]...)
+		n, later := min(len(p), cap(c.buf)-len(c.buf)), 0
+		if n >= vfs.BlockSize { // The last, incomplete block is copied now, because the next chunk may begin with a copy of that block.
+			later = n - (len(c.buf)+n)%vfs.BlockSize
+			c.buf = c.buf[:len(c.buf)+later]
+			reserved = append(reserved, reservation{c.buf[len(c.buf)-later:], p[:later]})
 		}
+		c.buf = append(c.buf, p[later:n]...)
 		p = p[n:]
 		if len(p) == 0 {
-			return
+			return reserved
 		}
 		j.chunks = append(j.chunks, chunk{file: c.file, off: c.end(), buf: j.buffers.Take()})
 	}
@@ -506,6 +529,9 @@ func (j *Journal) Close() error {
 	j.Retry()
 	<-j.done
 	j.endDigest()
+	for i := range j.copying { // after a failure, the committer ends without waiting for the calls of Put that still use the buffers
+		j.copying[i].Wait()
+	}
 	j.mu.Lock()
 	err := errors.Join(j.err, j.closeLanes(), j.buffers.Close())
 	j.mu.Unlock()

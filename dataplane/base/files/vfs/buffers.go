@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"fmt"
+	"sync"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -10,7 +11,7 @@ import (
 const (
 	// BufferSize is the capacity in bytes of each buffer that Buffers lends.
 	BufferSize = 1 << 20
-	// mappedBuffers is the number of buffers that are reused. Further ones come from the heap.
+	// mappedBuffers is the number of buffers that the pool keeps. Further ones come from the heap, and are reused until a garbage collection.
 	mappedBuffers = 16
 	hugePage      = 2 << 20
 )
@@ -23,6 +24,7 @@ type Buffers struct {
 	mapped []byte
 	all    [][]byte
 	lent   [mappedBuffers]bool
+	spare  sync.Pool // returned buffers from the heap, as *[]byte
 }
 
 // Take returns an empty buffer with the capacity BufferSize.
@@ -35,6 +37,9 @@ func (b *Buffers) Take() []byte {
 			b.lent[i] = true
 			return buf
 		}
+	}
+	if buf, ok := b.spare.Get().(*[]byte); ok {
+		return *buf
 	}
 	return Buffer(BufferSize)
 }
@@ -61,6 +66,7 @@ func (b *Buffers) Return(buf []byte) {
 			return
 		}
 	}
+	b.spare.Put(new(buf[:0]))
 }
 
 // Close unmaps the pool's memory, including buffers that are still lent. Accessing such a buffer afterwards crashes the process.

@@ -1,9 +1,12 @@
 package measure
 
 import (
+	"cmp"
 	"fmt"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/bench/load/fastclient"
 )
 
 var (
@@ -40,6 +43,7 @@ var Loads = []Load{
 	{"prefetch-1", "one worker takes one task at a time", func(s *stage) []operation { return tasks(s, 1, 100) }},
 	{"retry", "a message expires, and comes back as a dead letter", retryLoad},
 	{"transient", "100 B through a queue without copies, confirms or acknowledgements", transientLoad},
+	{"transient-batched", "the same from the benchmark's own client, which batches its writes", batchedTransientLoad},
 }
 
 // workers makes n operations that each count as one unit of work. worker prepares the i-th, and returns the function to repeat.
@@ -225,19 +229,56 @@ func retryLoad(s *stage) []operation {
 	return rounds(s, "", wait, cap(got), got)
 }
 
-func transientLoad(s *stage) []operation {
-	const messages = 2000
-	in, q := s.connect(0), "bench.plain."+s.prefix
-	s.queues = append(s.queues, queue{name: q})
-	in.do(func() error {
-		_, err := in.ch.QueueDeclare(q, false, false, false, false, nil)
+// transientRound is how many messages the transient loads publish before they wait for the deliveries.
+const transientRound = 2000
+
+// transientQueue declares a queue that is neither durable nor replicated, on the first node.
+func transientQueue(s *stage) (name string) {
+	c, name := s.connect(0), "bench.plain."+s.prefix
+	s.queues = append(s.queues, queue{name: name})
+	c.do(func() error {
+		_, err := c.ch.QueueDeclare(name, false, false, false, false, nil)
 		return err
 	})
+	c.disconnect()
+	return name
+}
+
+func transientLoad(s *stage) []operation {
+	q, in := transientQueue(s), s.connect(0)
 	got := s.connect(0).consume(q, "", true)
 	return []operation{func() int {
-		for range messages {
+		for range transientRound {
 			in.send(q, transient)
 		}
-		return s.await(got, messages)
+		return s.await(got, transientRound)
+	}}
+}
+
+// batchedTransientLoad is transientLoad with package fastclient, because amqp091-go takes more processor time than the broker does.
+func batchedTransientLoad(s *stage) []operation {
+	q, in, out := transientQueue(s), s.connectFast(0), s.connectFast(0)
+	var message *fastclient.Template
+	s.do(func() error {
+		message = in.Template(q, len(transient.Body), false)
+		return out.Consume(q, 0, true)
+	})
+	return []operation{func() (delivered int) {
+		s.do(func() error {
+			for range transientRound {
+				in.Publish(message, nil)
+			}
+			return in.Flush()
+		})
+		s.do(func() error {
+			for ; delivered < transientRound; delivered++ {
+				event, err := out.Next()
+				if event.Kind != fastclient.Delivery {
+					return cmp.Or(err, errConsumerEnded)
+				}
+			}
+			return nil
+		})
+		return delivered
 	}}
 }

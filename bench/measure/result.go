@@ -75,6 +75,8 @@ type Params struct {
 	Persistent bool          `json:"persistent"`
 	Connect    string        `json:"connect"`
 	Library    load.Library  `json:"client,omitempty"`
+	TLS        bool          `json:"tls,omitempty"`         // the clients use TLS
+	PlainLinks bool          `json:"plain_links,omitempty"` // the links between Warren's nodes are not encrypted
 	Warmup     time.Duration `json:"warmup_ns"`
 	Duration   time.Duration `json:"duration_ns"`
 	// Idle is how long no new message may arrive before the missing ones count as lost.

@@ -8,14 +8,17 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/bench/load/fastclient"
 )
 
 // closeLimit is the timeout for closing a connection.
 const closeLimit = 10 * time.Second
 
 var (
-	errStageOver = errors.New("the load is over")
-	errNacked    = errors.New("a message was refused")
+	errStageOver     = errors.New("the load is over")
+	errNacked        = errors.New("a message was refused")
+	errConsumerEnded = errors.New("the broker has ended a consumer")
 )
 
 // stage holds the clients and queues of an everyday load, which is a benchmark that imitates a typical application. The first error ends
@@ -94,6 +97,21 @@ func (s *stage) connect(node int) *client {
 		return nil
 	})
 	return c
+}
+
+// connectFast opens a connection of package fastclient, which is closed when the stage is over. The result is nil if the stage has failed.
+func (s *stage) connectFast(node int) (conn *fastclient.Conn) {
+	s.do(func() (err error) {
+		if conn, err = fastclient.Dial(s.ctx, s.target.Cluster.Nodes()[node].URI); err != nil {
+			return err
+		}
+		s.tasks.Go(func() {
+			<-s.ctx.Done()
+			_ = conn.Close() // the load has ended already
+		})
+		return nil
+	})
+	return conn
 }
 
 func (c *client) disconnect() {
@@ -199,7 +217,7 @@ func (s *stage) next(deliveries <-chan amqp.Delivery) (d amqp.Delivery, ok bool)
 	select {
 	case d, ok = <-deliveries:
 		if !ok {
-			s.fail(errors.New("the broker has ended a consumer"))
+			s.fail(errConsumerEnded)
 		}
 	case <-s.ctx.Done():
 	}

@@ -61,7 +61,11 @@ func Throughput(ctx context.Context, t Target, p Params) (_ *Result, err error) 
 	}
 	if behind := int(after.Confirmed) - int(after.Delivered); p.Consumers > 0 && behind > drainPrefetch*len(queues) {
 		for _, q := range queues {
-			g.Consume(drainer(t, q, ConnectMaster))
+			consumer := drainer(t, q, ConnectMaster)
+			if p.TLS { // the benchmark's own client has no TLS
+				consumer.Library = p.Library
+			}
+			g.Consume(consumer)
 		}
 	}
 	if err := finish(ctx, g, p); err != nil {

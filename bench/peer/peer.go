@@ -19,6 +19,8 @@ import (
 type Node struct {
 	Name string // as the queue list names it; empty if it is not known
 	URI  string
+	// TLSURI is the URI for clients that use TLS; empty if it is not known.
+	TLSURI string
 }
 
 // Cluster controls a broker cluster that is measured. A node is given by its index in Nodes, from 0. The methods are not safe for

@@ -96,7 +96,7 @@ func TestKillIsSIGKILL(t *testing.T) {
 // script is a peer script that answers as the real one.
 const script = `#!/bin/sh
 case "$1" in
-status) for i in 1 2; do echo "rmq$i@localhost pid=$$ amqp=127.0.0.1:$((BASE_PORT + i)) management=x"; done ;;
+status) for i in 1 2; do echo "rmq$i@localhost pid=$$ amqp=127.0.0.1:$((BASE_PORT + i)) management=x amqps=127.0.0.1:$((BASE_PORT + 40 + i))"; done ;;
 ctl) shift 2; case "$1" in
   version) echo 3.10.8 ;;
   eval) echo "ok 1700000000000000 1700000003000000" ;;
@@ -115,8 +115,11 @@ func TestRabbitMQ(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := c.Nodes(); len(n) != 2 || n[1] != (Node{"rmq2@localhost", "amqp://guest:guest@127.0.0.1:3002"}) || c.Version() != "3.10.8" {
+	if n := c.Nodes(); len(n) != 2 || n[1].Name != "rmq2@localhost" || n[1].URI != "amqp://guest:guest@127.0.0.1:3002" || c.Version() != "3.10.8" {
 		t.Errorf("nodes %v, version %q", n, c.Version())
+	}
+	if uri := OverTLS(c).Nodes()[1].URI; !strings.HasPrefix(uri, "amqps://guest:guest@127.0.0.1:3042/?cacertfile=") {
+		t.Errorf("clients with TLS connect to %s", uri)
 	}
 	if began, ended, err := c.Sync(t.Context(), "q"); err != nil || ended.Sub(began) != 3*time.Second {
 		t.Errorf("%v %v %v", began, ended, err)

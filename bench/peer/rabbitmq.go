@@ -69,14 +69,21 @@ type rabbitmq struct {
 	nodes    []Node
 	pids     []int
 	started  bool
+
+	certificate certificate
 }
 
 // RabbitMQ starts (or, if it runs already, uses) a RabbitMQ cluster through the peer script. The script's directory and ports
 // are its own, from basePort on.
 func RabbitMQ(ctx context.Context, release Release, script, dir string, nodes, basePort int) (Cluster, error) {
+	certificate, err := certificateIn(dir)
+	if err != nil {
+		return nil, err
+	}
 	env, basePort := release.scriptEnv(dir, basePort)
+	env = append(env, "CERTIFICATE="+string(certificate))
 	r := &rabbitmq{name: release.Name, policies: map[string]string{}, script: script, ctl: ctl{argv: []string{script, "ctl", "1"}, env: env}}
-	r.noMirrors = !release.Mirrors
+	r.noMirrors, r.certificate = !release.Mirrors, certificate
 	if err := r.status(ctx); err == nil && len(r.pids) == nodes {
 		return r, r.askVersion(ctx)
 	}
@@ -141,7 +148,7 @@ func (r *rabbitmq) askVersion(ctx context.Context) error {
 	return nil
 }
 
-var statusLine = regexp.MustCompile(`(?m)^(\S+) pid=(\S+) amqp=(\S+)`)
+var statusLine = regexp.MustCompile(`(?m)^(\S+) pid=(\S+) amqp=(\S+).* amqps=(\S+)`)
 
 func (r *rabbitmq) status(ctx context.Context) error {
 	out, err := runTool(ctx, r.env, r.script, "status")
@@ -150,7 +157,7 @@ func (r *rabbitmq) status(ctx context.Context) error {
 	}
 	r.nodes, r.pids = nil, nil
 	for _, m := range statusLine.FindAllStringSubmatch(string(out), -1) {
-		r.nodes = append(r.nodes, Node{Name: m[1], URI: "amqp://guest:guest@" + m[3]})
+		r.nodes = append(r.nodes, Node{Name: m[1], URI: "amqp://guest:guest@" + m[3], TLSURI: r.certificate.uri(m[4])})
 		if pid, err := strconv.Atoi(m[2]); err == nil {
 			r.pids = append(r.pids, pid)
 		}

@@ -25,13 +25,14 @@ type warren struct {
 	ctl
 	binary, version string
 	cluster         *localcluster.Cluster
+	certificate     certificate
 	started         bool
 	paused          map[int]bool
 }
 
 // Warren starts a local Warren cluster in dir with the given binary, number of nodes and port offset. If the cluster runs already, it is
-// reused.
-func Warren(ctx context.Context, binary, dir string, nodes, portOffset int) (Cluster, error) {
+// reused. Its links are encrypted, as they are between hosts, unless plainLinks is set.
+func Warren(ctx context.Context, binary, dir string, nodes, portOffset int, plainLinks bool) (Cluster, error) {
 	out, err := runTool(ctx, nil, binary, "version") // rabbitmqctl would print the RabbitMQ version that Warren announces
 	if err != nil {
 		return nil, err
@@ -50,8 +51,14 @@ func Warren(ctx context.Context, binary, dir string, nodes, portOffset int) (Clu
 	}
 	w.env = []string{"XDG_RUNTIME_DIR=" + runtime}
 	w.argv = []string{binary, "ctl", "--address", first.InternodeAddress(), "--cookie-file", first.CookieFile}
+	if w.certificate, err = certificateIn(dir); err != nil {
+		return nil, err
+	}
 	running := 0
 	for _, n := range c.Nodes() {
+		if err := w.configure(n, plainLinks); err != nil {
+			return nil, fmt.Errorf("configure %s: %w", n.Name, err)
+		}
 		if _, ok := n.Process(); ok {
 			running++
 		}
@@ -70,13 +77,39 @@ func Warren(ctx context.Context, binary, dir string, nodes, portOffset int) (Clu
 	return w, nil
 }
 
+// configure writes a node's settings for encryption. It fails if the node runs with other settings, which would falsify the results.
+func (w *warren) configure(n localcluster.Node, plainLinks bool) error {
+	encryption := "always"
+	if plainLinks {
+		encryption = "off"
+	}
+	text := fmt.Sprintf("warren.internode.encryption = %s\nlisteners.ssl.1 = %s\nssl_options.certfile = %s\nssl_options.keyfile = %[3]s\n",
+		encryption, tlsAddress(n), w.certificate)
+	if _, running := n.Process(); running {
+		used, err := os.ReadFile(n.ConfigFile())
+		if err == nil && !strings.Contains(string(used), text) {
+			err = fmt.Errorf("the node runs with other settings; stop it with warren cluster stop --dir %s", w.cluster.Dir())
+		}
+		return err
+	}
+	if err := os.MkdirAll(n.Dir, 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(n.ExtraConfigFile(), []byte(text), 0o600)
+}
+
+// tlsAddress is where a node listens for clients with TLS: above the plain ports of all nodes.
+func tlsAddress(n localcluster.Node) string {
+	return "127.0.0.1:" + strconv.Itoa(n.AMQPPort+localcluster.MaxNodes)
+}
+
 func (w *warren) Name() string    { return "warren" }
 func (w *warren) Version() string { return w.version }
 
 func (w *warren) Nodes() []Node {
 	var out []Node
 	for _, n := range w.cluster.Nodes() {
-		out = append(out, Node{Name: n.Name, URI: n.URI()})
+		out = append(out, Node{Name: n.Name, URI: n.URI(), TLSURI: w.certificate.uri(tlsAddress(n))})
 	}
 	return out
 }

@@ -46,6 +46,7 @@ const kib = 1024 // the size of the messages in the headline, unless a row names
 type shape struct {
 	queues, size, window, prefetch int
 	rate                           float64
+	tls, plainLinks                bool
 }
 
 // anyWindow selects the runs with every window above 1. The row shows each cluster with the one that suits it best.
@@ -58,11 +59,13 @@ func (s shape) selects(r *measure.Result) bool {
 		p.Window = anyWindow
 	}
 	return (r.Measurement == "throughput" || r.Measurement == "latency") && p.Connect == measure.ConnectSplit && p.Persistent &&
-		p.Publishers == 1 && p.Consumers == 1 && s == shape{p.Queues, p.Size, p.Window, p.Prefetch, p.Rate}
+		p.Publishers == 1 && p.Consumers == 1 && s == shape{p.Queues, p.Size, p.Window, p.Prefetch, p.Rate, p.TLS, p.PlainLinks}
 }
 
 var (
 	streaming  = shape{queues: 1, size: kib, window: anyWindow, prefetch: 500}.selects
+	overTLS    = shape{queues: 1, size: kib, window: 1000, prefetch: 500, tls: true}.selects
+	largePlain = shape{queues: 1, size: kib * kib, window: 5, prefetch: 50, plainLinks: true}.selects
 	manyQueues = shape{queues: 100, size: kib, window: 1, prefetch: 500}.selects
 	flood      = shape{queues: 1, size: kib, window: 1000, prefetch: 10}.selects
 	medium     = shape{queues: 1, size: 10 * kib, window: anyWindow, prefetch: 500}.selects
@@ -131,12 +134,15 @@ var loadRows = []row{
 	{"1 KiB, prefetch 500: messages per second", 0, streaming, passed},
 	{"… processor time of all nodes per message, µs", 0, streaming, cpu},
 	{"… memory of all nodes, MB", 0, streaming, func(r *measure.Result) float64 { return r.MB }},
+	{"1 KiB, prefetch 500, window 1,000, clients with TLS: messages per second", 0, overTLS, passed},
+	{"… processor time of all nodes per message, µs", 0, overTLS, cpu},
 	{"100 queues, each with one publish under way: messages per second", 0, manyQueues, passed},
 	{"… processor time of all nodes per message, µs", 0, manyQueues, cpu},
 	{"prefetch 10 beside a flood of publishes: deliveries per second", 0, flood, func(r *measure.Result) float64 { return r.DeliveredPerSec }},
 	{"… confirms per second", 0, flood, func(r *measure.Result) float64 { return r.ConfirmedPerSec }},
 	{"10 KiB: messages per second", 0, medium, passed},
 	{"1 MiB: messages per second", 0, large, passed},
+	{"1 MiB, window 5, Warren's links not encrypted: messages per second", 0, largePlain, passed},
 	{"one at a time: messages per second", 0, single, passed},
 	{"… p99 of the wait for a confirm, ms", 1, single, confirmP99},
 	{"master killed: time to the next confirm, ms", 0, failing(measure.FailKill, measure.VictimFollower), firstConfirm},

@@ -145,3 +145,22 @@ func TestEverydayTableNamesTheWeakestLoad(t *testing.T) {
 		}
 	}
 }
+
+func TestRunsWithOtherEncryptionHaveRowsOfTheirOwn(t *testing.T) {
+	secure, large, plain := rate("warren", measure.Mirrored, 200), rate("warren", measure.Mirrored, 30), rate("warren", measure.Mirrored, 40)
+	secure.Params.TLS, plain.Params.PlainLinks = true, true
+	for _, r := range []*measure.Result{large, plain} {
+		r.Params.Size, r.Params.Window, r.Params.Prefetch = kib*kib, 5, 50
+	}
+	rows := headline(t, rate("warren", measure.Mirrored, 100), secure, large, plain)
+	for what, want := range map[string]string{
+		"1 KiB, prefetch 500: messages per second":                                 "100, 1 run",
+		"1 KiB, prefetch 500, window 1,000, clients with TLS: messages per second": "200, 1 run",
+		"1 MiB: messages per second":                                               "30, 1 run",
+		"1 MiB, window 5, Warren's links not encrypted: messages per second":       "40, 1 run",
+	} {
+		if cells := rows[what]; len(cells) == 0 || !strings.HasPrefix(cells[0], want) {
+			t.Errorf("%s: %q, want %s", what, cells, want)
+		}
+	}
+}

@@ -200,8 +200,9 @@ const method = `
 
 The nodes and the client share one machine and its disk, and the clusters take turns. Each has three nodes, with a copy of
 every queue on each; RabbitMQ's mirrored queues have ` + "`x-queue-version`" + ` 2, and Warren's have the default ` + "`confirm-when: stored`" + `.
+The links between Warren's nodes are encrypted, as they are by default between hosts, unless a row says otherwise. RabbitMQ's links are not.
 Messages are persistent, confirmed and acknowledged one by one, and have 1 KiB unless noted.
-The client is the unmodified amqp091-go. Under the loads, publishers use the master's node and consumers another one.
+The client is the unmodified amqp091-go, unless a row says otherwise. Under the loads, publishers use the master's node and consumers another one.
 Every run for throughput and failover checks that all confirmed messages arrive. After the last synchronisation the master is killed, and a mirror's
 messages are counted.
 

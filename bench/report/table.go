@@ -94,6 +94,12 @@ func work(r *measure.Result) string {
 	if p.Library != "" {
 		out += " --client " + string(p.Library)
 	}
+	if p.TLS {
+		out += " --tls"
+	}
+	if p.PlainLinks {
+		out += " --plain-links"
+	}
 	return out
 }
 

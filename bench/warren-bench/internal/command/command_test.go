@@ -45,6 +45,7 @@ func TestWrongUsage(t *testing.T) {
 		"failover --failure fire", "throughput extra", "dance", "", "throughput --no-such-flag", "sync --depth many", "throughput -z 0",
 		"report", "throughput --peer kafka --no-warren", "throughput --client pika", "sync --chain", "throughput --chain --queues 2",
 		"failover --fill-once", "growth --peer rabbitmq4", "everyday dance", "start --no-warren --peer kafka",
+		"throughput --tls", "failover --tls --client amqp091", "throughput --plain-links --uris amqp://localhost",
 	} {
 		var stderr bytes.Buffer
 		if code := Run(t.Context(), strings.Fields(args), io.Discard, &stderr); code != exitUsage || stderr.Len() == 0 {

@@ -124,6 +124,8 @@ func (o *options) set(stderr io.Writer) *flag.FlagSet {
 	fs.IntVar(&p.Queues, "queues", 1, "queues, spread over the nodes, each with -x producers and -y consumers")
 	fs.StringVar(&p.Connect, "connect", measure.ConnectMaster, "where clients connect: master (the queue's node), other, or split (publishers to master, consumers to other)")
 	fs.StringVar(&o.client, "client", ownClient, "the AMQP client: own (gathers publishes and acknowledgements into few writes) or amqp091 (the public Go client)")
+	fs.BoolVar(&p.TLS, "tls", false, "throughput, latency: the clients use TLS (needs --client amqp091)")
+	fs.BoolVar(&p.PlainLinks, "plain-links", false, "do not encrypt the links between Warren's nodes; RabbitMQ's links are never encrypted")
 	fs.BoolVar(&o.chain, "chain", false, "throughput, latency: the bare chain takes its turn, too")
 	fs.Float64Var(&o.idle, "idle", 15, "seconds without a delivery after which a message counts as lost")
 	fs.StringVar(&p.Failure, "failure", measure.FailKill,
@@ -251,6 +253,9 @@ func (o *options) check() error {
 		{o.client == ownClient || p.Library == load.AMQP091, "--client must be own or amqp091"},
 		{!o.chain || (o.measurement == "throughput" || o.measurement == "latency") && p.Queues == 1 && p.Publishers == 1,
 			"--chain applies only to throughput and latency, with one queue and one producer"},
+		{!p.TLS || o.measurement == "throughput" || o.measurement == "latency", "--tls applies only to throughput and latency"},
+		{!p.TLS || p.Library == load.AMQP091, "--tls needs --client amqp091"},
+		{len(o.uris) == 0 || (!p.TLS && !p.PlainLinks), "--tls and --plain-links do not apply to --uris; name amqps:// URIs for TLS"},
 		{!o.fillOnce || o.measurement == "sync", "--fill-once applies only to sync"},
 		{!slices.ContainsFunc(o.victims, func(v string) bool { return !slices.Contains(victims, v) }), "--victim must be a list of leader and follower"},
 		{!slices.ContainsFunc(o.strategies, func(s string) bool { return !slices.Contains(strategies, s) }), "--strategy must be a list of online, blocking and delta"},

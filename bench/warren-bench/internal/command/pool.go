@@ -10,6 +10,14 @@ import (
 // pool keeps clusters running from one measurement to the next. A nil pool keeps none.
 type pool struct{ clusters map[string]peer.Cluster }
 
+// warrenKey is the name of Warren's cluster in a pool. Plain links need a restart, so that cluster has a name of its own.
+func warrenKey(plainLinks bool) string {
+	if plainLinks {
+		return "warren with plain links"
+	}
+	return "warren"
+}
+
 // get returns the running cluster of that name, or starts it.
 func (p *pool) get(ctx context.Context, name string, start func() (peer.Cluster, error)) (peer.Cluster, error) {
 	if p == nil {

@@ -162,7 +162,7 @@ func (s *session) start(ctx context.Context) ([]peer.Cluster, error) {
 		return append(out, c), nil
 	}
 	if !o.noWarren {
-		c, err := s.pool.get(ctx, "warren", func() (peer.Cluster, error) { return s.startWarren(ctx) })
+		c, err := s.pool.get(ctx, warrenKey(o.p.PlainLinks), func() (peer.Cluster, error) { return s.startWarren(ctx) })
 		if err != nil {
 			return nil, err
 		}
@@ -193,7 +193,7 @@ func (s *session) startWarren(ctx context.Context) (peer.Cluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("find %s: %w", o.dir, err)
 	}
-	return peer.Warren(ctx, binary, dir, o.nodes, o.portOffset)
+	return peer.Warren(ctx, binary, dir, o.nodes, o.portOffset, o.p.PlainLinks)
 }
 
 func (s *session) startRabbitMQ(ctx context.Context, release peer.Release) (peer.Cluster, error) {
@@ -236,6 +236,9 @@ func (s *session) targets(clusters []peer.Cluster) []measure.Target {
 	var out []measure.Target
 	for _, c := range clusters {
 		release, isPeer := peer.ReleaseNamed(c.Name())
+		if s.o.p.TLS {
+			c = peer.OverTLS(c)
+		}
 		for _, k := range kinds {
 			t := measure.Target{Cluster: c, Kind: measure.Kind(k)}
 			hasQueueVersions := release.Mirrors || len(s.o.uris) > 0

@@ -31,12 +31,14 @@ const loads = ordinary + " --connect split"
 var shortSet = []string{
 	"throughput -q 500 -z 20 --chain" + loads,
 	"throughput -c 100 -q 500 -z 20" + loads,
+	"throughput -q 500 -z 20 --tls" + loads,
 	"throughput --queues 100 -c 1 -q 500 -z 20" + loads,
 	"throughput -q 10 -z 2" + loads,
 	"throughput -s 10240 -q 500 -z 2 --chain" + loads,
 	"throughput -s 10240 -c 100 -q 500 -z 2" + loads,
 	"throughput -s 1048576 -c 50 -q 50 -z 20 --chain" + loads,
 	"throughput -s 1048576 -c 5 -q 50 -z 20" + loads,
+	"throughput -s 1048576 -c 5 -q 50 -z 20 --plain-links" + loads,
 	"latency -c 1 --rate 0 -q 500 -z 20 --chain" + loads,
 	// These run without the bare chain, because a virtual disk discards the chain's large files a second later, and the next run would show
 	// that pause.
@@ -178,7 +180,7 @@ func alone(measurement string) bool { return measurement == "ring" || measuremen
 // needs returns the names of the clusters that a measurement uses.
 func needs(measurement string, args []string) (names []string) {
 	if !alone(measurement) && !slices.Contains(args, "--no-warren") {
-		names = append(names, "warren")
+		names = append(names, warrenKey(slices.Contains(args, "--plain-links")))
 	}
 	if i := slices.Index(args, "--peer"); i >= 0 {
 		names = append(names, strings.Split(args[i+1], ",")...)

@@ -7,8 +7,9 @@ import (
 )
 
 // The requests of BenchmarkRequestsInALargeCluster. Each list creates objects, changes them and removes them, so its order matters. The word
-// NAME stands for a name that differs with each repetition. Requests that concern a node, or all objects of a kind, are left out: a policy
-// and "apply" concern all queues of their virtual host, so both get a small one.
+// NAME stands for a name that differs with each repetition. Requests that concern all objects of a node or of a kind, such as a
+// drain, are left out. A policy and "apply" concern all queues of their virtual host, so both get a small one. The HTTP list also reads each
+// kind of object.
 
 // amqpRequests are the methods of AMQP 0-9-1 that change something.
 var amqpRequests = []struct {
@@ -69,8 +70,10 @@ func deleting(suffix string) func(*amqp.Channel, string) error {
 	}
 }
 
-// httpRequests has a method, a path and perhaps a body in each line.
+// httpRequests has a method, a path and perhaps a body in each line. NODE stands for the name of the third node.
 const httpRequests = `PUT vhosts/NAME {}
+GET vhosts/NAME
+PUT cluster-name {"name":"NAME"}
 POST vhosts/NAME/deletion/protection {}
 DELETE vhosts/NAME/deletion/protection
 PUT vhost-limits/NAME/max-queues {"value":10}
@@ -78,12 +81,18 @@ DELETE vhost-limits/NAME/max-queues
 PUT users/NAME {"password":"secret","tags":""}
 POST users/NAME/change {"tags":"management"}
 PUT permissions/%2F/NAME {"configure":".*","write":".*","read":".*"}
+GET users/NAME
+GET permissions/%2F/NAME
 PUT topic-permissions/%2F/NAME {"exchange":"amq.topic","write":".*","read":".*"}
 PUT user-limits/NAME/max-channels {"value":10}
 DELETE user-limits/NAME/max-channels
 DELETE topic-permissions/%2F/NAME
 DELETE permissions/%2F/NAME
+DELETE connections/username/NAME
 DELETE users/NAME
+PUT users/NAME {"password_hash":"","tags":""}
+POST users/bulk-delete {"users":["NAME"]}
+GET policies/%2F/all
 PUT queues/NAME/q {"durable":true}
 PUT policies/NAME/groups {"pattern":"^q$","definition":{"group-by":"routing-key","group-mode":"fair"}}
 POST what-if/policy/NAME/groups {"pattern":"^q$","definition":{"max-length":5}}
@@ -92,11 +101,17 @@ PUT operator-policies/NAME/limit {"pattern":"^q$","definition":{"max-length":5}}
 DELETE operator-policies/NAME/limit
 PUT parameters/federation-upstream-set/NAME/set {"value":[]}
 DELETE parameters/federation-upstream-set/NAME/set
+PUT parameters/shovel/NAME/s {"value":{"src-uri":"amqp:///NAME","src-queue":"q","dest-uri":"amqp:///NAME","dest-queue":"to"}}
+DELETE parameters/shovel/NAME/s
 PUT global-parameters/NAME {"value":1}
 DELETE global-parameters/NAME
 PUT exchanges/%2F/NAME {"type":"direct","durable":true}
 PUT queues/%2F/NAME {"durable":true}
 POST bindings/%2F/e/NAME/q/NAME {"routing_key":"key"}
+GET exchanges/%2F/NAME
+GET queues/%2F/NAME
+GET queues/%2F/NAME/bindings
+GET exchanges/%2F/NAME/bindings/source
 POST exchanges/%2F/NAME/publish {"properties":{"delivery_mode":2},"routing_key":"key","payload":"x","payload_encoding":"string"}
 POST queues/%2F/NAME/get {"count":1,"ackmode":"ack_requeue_true","encoding":"auto"}
 DELETE queues/%2F/NAME/contents
@@ -104,6 +119,10 @@ POST queues/%2F/NAME/removed/replay {"removed":"purged","select":{}}
 POST queues/%2F/NAME/alter {"set":{"x-max-length":100}}
 POST queues/%2F/NAME/actions {"action":"pause"}
 POST queues/%2F/NAME/actions {"action":"resume"}
+POST queues/%2F/NAME/actions {"action":"transfer","node":"NODE"}
+PUT queues/%2F/NAME.quorum {"durable":true,"arguments":{"x-queue-type":"quorum"}}
+DELETE queues/quorum/%2F/NAME.quorum/replicas/delete {"node":"NODE"}
+POST queues/quorum/%2F/NAME.quorum/replicas/add {"node":"NODE"}
 POST queues/%2F/NAME/deletion/protection {}
 DELETE queues/%2F/NAME/deletion/protection
 POST definitions {"queues":[{"vhost":"/","name":"NAME.imported","durable":true}]}
@@ -150,7 +169,11 @@ rabbitmqctl clear_parameter -p NAME federation-upstream-set set
 rabbitmqctl set_global_parameter NAME 1
 rabbitmqctl clear_global_parameter NAME
 rabbitmqctl set_cluster_name NAME
+rabbitmqctl set_disk_free_limit 50MB
+rabbitmqctl set_vm_memory_high_watermark 0.4
+rabbitmqctl set_log_level info
 rabbitmqctl sync_queue NAME
+rabbitmqctl cancel_sync_queue NAME
 rabbitmqctl pause_queue NAME
 rabbitmqctl resume_queue NAME
 rabbitmqctl protect_queue NAME

@@ -48,7 +48,7 @@ func costsOfRequests(b *testing.B, tenants int) map[string]time.Duration {
 		m.measure("AMQP "+r.name, "amqp", func(name string) { must.Succeed(b, r.send(ch, name)) })
 	}
 	for line := range strings.SplitSeq(httpRequests, "\n") {
-		m.measure(line, "http", func(name string) { mustHTTP(b, c, strings.ReplaceAll(line, "NAME", name)) })
+		m.measure(line, "http", func(name string) { mustHTTP(b, c, strings.NewReplacer("NAME", name, "NODE", c.Name(3)).Replace(line)) })
 	}
 	for _, name := range namesOfRepetitions("command") {
 		must.Succeed(b, declaring("", true, nil)(ch, name))

@@ -5,7 +5,8 @@ import "warren/dataplane/base/info"
 // Requests about users, permissions, limits, parameters and definitions. Changes return when every node that can be reached has applied
 // them.
 const (
-	ListUsers List[None, info.User] = "list_users"
+	// ListUsers lists all users, or only the one that Name names.
+	ListUsers List[ObjectName, info.User] = "list_users"
 	// AddUser creates a user. Error: CodeAlreadyExists.
 	AddUser Action[Credentials] = "add_user"
 	// The error of these four is CodeNoSuchUser.
@@ -96,7 +97,7 @@ type Login struct {
 	ForeignOrigin string `msgpack:"-"`
 }
 
-// AccessQuery asks for one user or one virtual host, or with neither for all.
+// AccessQuery asks for one user, one virtual host or both, or with neither for all.
 type AccessQuery struct {
 	User   string `msgpack:"user"`
 	VHost  string `msgpack:"vhost"`

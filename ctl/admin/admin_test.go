@@ -228,9 +228,9 @@ func TestClosingCancels(t *testing.T) {
 
 func TestPanicIsAnswered(t *testing.T) {
 	c, _, _ := connect(t, NewHandlers(nil, []Handler{
-		HandleList(ListUsers, func(context.Context, None) ([]info.User, error) { panic("out of cheese") }),
+		HandleList(ListUsers, func(context.Context, ObjectName) ([]info.User, error) { panic("out of cheese") }),
 	}))
-	_, err := ListUsers.All(t.Context(), c, None{})
+	_, err := ListUsers.All(t.Context(), c, ObjectName{})
 	if CodeOf(err) != CodeInternal || !strings.Contains(err.Error(), "panic") {
 		t.Errorf("got %v", err)
 	}

@@ -5,11 +5,12 @@ import "warren/dataplane/base/info"
 // Requests about virtual hosts, exchanges, bindings and policies. Changes return when every node that can be reached has applied them.
 const (
 	// ListExchanges and ListBindings list nothing for a virtual host that does not exist. The implicit bindings of the default exchange
-	// are among the bindings.
-	ListExchanges List[ObjectName, info.Exchange] = "list_exchanges"
-	ListBindings  List[ObjectName, info.Binding]  = "list_bindings"
+	// are among the bindings. With a Name, ListExchanges lists only that exchange.
+	ListExchanges List[ObjectName, info.Exchange]   = "list_exchanges"
+	ListBindings  List[BindingFilter, info.Binding] = "list_bindings"
 
-	ListVHosts List[None, info.VHost] = "list_vhosts"
+	// ListVHosts lists all virtual hosts, or only the one that VHost names.
+	ListVHosts List[ObjectName, info.VHost] = "list_vhosts"
 	// PutVHost creates a virtual host. It changes nothing if there is one of that name. Error: CodeRefused for an unknown queue type.
 	PutVHost Action[info.VHost] = "put_vhost"
 	// Protect switches the protection of a queue or a virtual host against deletion on or off. Errors: CodeNoSuchVHost, CodeNotFound,
@@ -34,7 +35,8 @@ const (
 	SetPolicy Action[info.Policy] = "set_policy"
 	// ClearPolicy removes a policy. Errors: CodeNoSuchVHost, CodeNotFound.
 	ClearPolicy Action[ObjectName] = "clear_policy"
-	// ListPolicies lists the policies of a virtual host by ascending priority, then by name. Error: CodeNoSuchVHost.
+	// ListPolicies lists the policies of a virtual host by ascending priority, then by name, or only the one that Name names.
+	// Error: CodeNoSuchVHost.
 	ListPolicies List[ObjectName, info.Policy] = "list_policies"
 
 	// These three are SetPolicy, ClearPolicy and ListPolicies for operator policies.
@@ -55,4 +57,13 @@ type VHostDeletion struct {
 	Name string `msgpack:"name"`
 	// ForGood destroys the virtual host at once, so that it cannot be undeleted.
 	ForGood bool `msgpack:"for_good,omitempty"`
+}
+
+// BindingFilter selects the bindings of a virtual host for ListBindings: those to one destination if Kind is set, or else those from one
+// exchange if Source is set, or else all.
+type BindingFilter struct {
+	VHost       string `msgpack:"vhost"`
+	Source      string `msgpack:"source,omitempty"`
+	Kind        string `msgpack:"kind,omitempty"` // of the destination: queue or exchange
+	Destination string `msgpack:"destination,omitempty"`
 }

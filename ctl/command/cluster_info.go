@@ -76,7 +76,7 @@ func reportCommand() command {
 			for _, name := range []string{"status", "cluster_status", "environment", "list_connections", "list_channels", "list_users"} {
 				sub("/", name)
 			}
-			vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
+			vhosts, err := admin.ListVHosts.All(ctx, node, admin.ObjectName{})
 			if err != nil {
 				missing = append(missing, "list_vhosts: "+admin.TextOf(err))
 			}

@@ -238,7 +238,7 @@ func withNode(ctx context.Context, env Env, n localcluster.Node, do func(Client)
 // lackingMirrors returns the queues whose mirror on the named node is not synchronised, or has not rejoined the queue yet. A temporary
 // stand-in mirror does not count, since it never receives the backlog.
 func lackingMirrors(ctx context.Context, node Client, name string) (lacking []admin.QueueName, err error) {
-	vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
+	vhosts, err := admin.ListVHosts.All(ctx, node, admin.ObjectName{})
 	if err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ func metadataCheck(name, summary string, needsVHost bool) command {
 			}
 			if needsVHost {
 				found := false
-				if err := admin.ListVHosts.Each(ctx, node, admin.None{}, func(info.VHost) error { found = true; return nil }); err != nil {
+				if err := admin.ListVHosts.Each(ctx, node, admin.ObjectName{}, func(info.VHost) error { found = true; return nil }); err != nil {
 					return err
 				}
 				if !found {

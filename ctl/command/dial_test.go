@@ -64,7 +64,7 @@ func TestDialOverTheInternodeListener(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer client.Close()
-			if users, err := admin.ListUsers.All(t.Context(), client, admin.None{}); err != nil || len(users) != 6 {
+			if users, err := admin.ListUsers.All(t.Context(), client, admin.ObjectName{}); err != nil || len(users) != 6 {
 				t.Errorf("%v, %v", users, err)
 			}
 		})

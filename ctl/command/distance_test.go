@@ -51,7 +51,7 @@ func TestTablesWithBordersHaveNoTerminalCodesInAFile(t *testing.T) {
 		admin.HandleList(admin.Rebalance, func(context.Context, admin.RebalanceRequest) ([]admin.NodeMasters, error) {
 			return []admin.NodeMasters{{Node: "a", Masters: 7}}, nil
 		}),
-		admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) { return []info.VHost{{Name: "qx"}}, nil }),
+		admin.HandleList(admin.ListVHosts, func(context.Context, admin.ObjectName) ([]info.VHost, error) { return []info.VHost{{Name: "qx"}}, nil }),
 	})}
 	for line, want := range map[string]string{
 		"rabbitmq-queues rebalance all":                    "│ a         │ 0                       │ 7 ",

@@ -77,7 +77,7 @@ func jsonFile(name string, v any) admin.BundleFile {
 
 // topologyFiles returns the bundle's files about the copies of all queues and about all policies.
 func topologyFiles(ctx context.Context, node Client) ([]admin.BundleFile, error) {
-	vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
+	vhosts, err := admin.ListVHosts.All(ctx, node, admin.ObjectName{})
 	if err != nil {
 		return nil, err
 	}

@@ -76,7 +76,7 @@ func listBindingsCommand() command {
 			if err != nil {
 				return err
 			}
-			all, err := admin.ListBindings.All(ctx, node, admin.ObjectName{VHost: c.vhost})
+			all, err := admin.ListBindings.All(ctx, node, admin.BindingFilter{VHost: c.vhost})
 			if err != nil {
 				return err
 			}

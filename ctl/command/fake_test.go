@@ -240,11 +240,11 @@ func (f *fakeNode) listExchanges(_ context.Context, t admin.ObjectName) ([]info.
 	return slices.DeleteFunc(slices.Clone(f.exchanges), func(x info.Exchange) bool { return x.VHost != t.VHost }), nil
 }
 
-func (f *fakeNode) listBindings(_ context.Context, t admin.ObjectName) ([]info.Binding, error) {
+func (f *fakeNode) listBindings(_ context.Context, t admin.BindingFilter) ([]info.Binding, error) {
 	return slices.DeleteFunc(slices.Clone(f.bindings), func(b info.Binding) bool { return b.VHost != t.VHost }), nil
 }
 
-func (f *fakeNode) listVHosts(context.Context, admin.None) ([]info.VHost, error) {
+func (f *fakeNode) listVHosts(context.Context, admin.ObjectName) ([]info.VHost, error) {
 	var all []info.VHost
 	for _, v := range f.vhosts {
 		host := info.VHost{Name: v}
@@ -256,7 +256,9 @@ func (f *fakeNode) listVHosts(context.Context, admin.None) ([]info.VHost, error)
 	return all, nil
 }
 
-func (f *fakeNode) listUsers(context.Context, admin.None) ([]info.User, error) { return f.users, nil }
+func (f *fakeNode) listUsers(context.Context, admin.ObjectName) ([]info.User, error) {
+	return f.users, nil
+}
 
 // session is a terminal at which tools are run against one fake node, over the admin protocol.
 type session struct {

@@ -63,7 +63,7 @@ func setPermissionsGloballyCommand() command {
 	cmd.usage = "<username> <conf> <write> <read>"
 	cmd.banner = named(`Setting permissions for user "%s" in all virtual hosts ...`)
 	cmd.run = change(func(ctx context.Context, c *call, node Client) error {
-		vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
+		vhosts, err := admin.ListVHosts.All(ctx, node, admin.ObjectName{})
 		for _, v := range vhosts {
 			if err == nil {
 				err = admin.SetPermissions.Do(ctx, node, info.Permission{
@@ -81,7 +81,7 @@ func updateVHostMetadataCommand() command {
 	cmd.name, cmd.summary = "update_vhost_metadata", "Changes the description, the tags or the default queue type of a virtual host"
 	cmd.banner = named(`Updating metadata of vhost "%s" ...`)
 	cmd.run = change(func(ctx context.Context, c *call, node Client) error {
-		vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
+		vhosts, err := admin.ListVHosts.All(ctx, node, admin.ObjectName{})
 		if err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func importObject(ctx context.Context, node Client, section string, object map[s
 
 // addHashedUser is admin.AddUser for a password hash in Base64.
 func addHashedUser(ctx context.Context, node Client, name, hash string) error {
-	users, err := admin.ListUsers.All(ctx, node, admin.None{})
+	users, err := admin.ListUsers.All(ctx, node, admin.ObjectName{})
 	if err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ func initialSyncCommand() command {
 			return fmt.Sprintf("Checking if node %s runs promotable replicas of any queues ...", c.node)
 		}),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
+			vhosts, err := admin.ListVHosts.All(ctx, node, admin.ObjectName{})
 			if err != nil {
 				return err
 			}

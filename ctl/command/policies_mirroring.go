@@ -38,7 +38,7 @@ func mirroringPolicyCommands() []command {
 
 // mirroringPolicies are the policies of one kind, in all virtual hosts, that set ha-mode.
 func mirroringPolicies(ctx context.Context, node Client, w policyKind) (found []info.Policy, err error) {
-	vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
+	vhosts, err := admin.ListVHosts.All(ctx, node, admin.ObjectName{})
 	if err != nil {
 		return nil, err
 	}

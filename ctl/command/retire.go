@@ -173,7 +173,7 @@ func (c *call) on(ctx context.Context, n info.Node, step func(context.Context, *
 
 // queues returns the queues of all virtual hosts, with their statistics if figures is set.
 func (r retirement) queues(ctx context.Context, figures bool) (all []info.Queue, err error) {
-	vhosts, err := admin.ListVHosts.All(ctx, r.staying, admin.None{})
+	vhosts, err := admin.ListVHosts.All(ctx, r.staying, admin.ObjectName{})
 	if err != nil {
 		return nil, err
 	}

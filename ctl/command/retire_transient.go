@@ -192,7 +192,7 @@ func (r retirement) clearMovingPolicies(ctx context.Context) error {
 
 // clearOperatorPolicies clears the operator policy of a name in all virtual hosts that have it.
 func clearOperatorPolicies(ctx context.Context, node Client, name string) error {
-	vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
+	vhosts, err := admin.ListVHosts.All(ctx, node, admin.ObjectName{})
 	for _, v := range vhosts {
 		policies, listing := admin.ListOperatorPolicies.All(ctx, node, admin.ObjectName{VHost: v.Name})
 		err = errors.Join(err, listing)

@@ -180,7 +180,7 @@ func listUsersCommand() command {
 		running: true,
 		banner:  func(*call) []string { return []string{"Listing users ..."} },
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			all, err := admin.ListUsers.All(ctx, node, admin.None{})
+			all, err := admin.ListUsers.All(ctx, node, admin.ObjectName{})
 			if err != nil {
 				return err
 			}

@@ -73,7 +73,7 @@ func listVHostsCommand() command {
 			if err != nil {
 				return err
 			}
-			all, err := admin.ListVHosts.All(ctx, node, admin.None{})
+			all, err := admin.ListVHosts.All(ctx, node, admin.ObjectName{})
 			if err != nil {
 				return err
 			}
@@ -183,7 +183,7 @@ func restartVHostCommand() command {
 			return fmt.Sprintf("Trying to restart vhost '%s' on node '%s' ...", c.vhost, c.node)
 		}),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			all, err := admin.ListVHosts.All(ctx, node, admin.None{})
+			all, err := admin.ListVHosts.All(ctx, node, admin.ObjectName{})
 			if err != nil {
 				return err
 			}

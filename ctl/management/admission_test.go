@@ -79,7 +79,7 @@ func TestRequestsOfOneUserWaitTheirTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var began atomic.Int32
 		proceed := make(chan struct{})
-		a := newAPI(t, nil, admin.HandleList(admin.ListUsers, func(context.Context, admin.None) ([]info.User, error) {
+		a := newAPI(t, nil, admin.HandleList(admin.ListUsers, func(context.Context, admin.ObjectName) ([]info.User, error) {
 			began.Add(1)
 			<-proceed
 			return nil, nil

@@ -122,7 +122,7 @@ func TestPaths(t *testing.T) {
 		admin.HandleList(admin.ListExchanges, func(context.Context, admin.ObjectName) ([]info.Exchange, error) {
 			return []info.Exchange{{VHost: "/", Type: "direct"}}, nil
 		}),
-		admin.HandleList(admin.ListBindings, func(context.Context, admin.ObjectName) ([]info.Binding, error) { return nil, nil }),
+		admin.HandleList(admin.ListBindings, func(context.Context, admin.BindingFilter) ([]info.Binding, error) { return nil, nil }),
 		admin.HandleRows(admin.ListChannels, func(context.Context, admin.None, func(info.Channel) error) error { return nil }),
 		admin.HandleRows(admin.ListConsumers, func(context.Context, admin.ObjectName, func(info.Consumer) error) error { return nil }))...)
 	for path, want := range map[string]int{

@@ -16,7 +16,7 @@ func TestChangesOverAChannelAreAudited(t *testing.T) {
 		admin.HandleList(admin.ListExchanges, func(context.Context, admin.ObjectName) ([]info.Exchange, error) {
 			return []info.Exchange{{VHost: "/", Name: "x", Type: "direct"}}, nil
 		}),
-		admin.HandleList(admin.ListBindings, func(context.Context, admin.ObjectName) ([]info.Binding, error) {
+		admin.HandleList(admin.ListBindings, func(context.Context, admin.BindingFilter) ([]info.Binding, error) {
 			return []info.Binding{{VHost: "/", Source: "x", Destination: "q", DestinationKind: "queue"}}, nil
 		}))...)
 	for _, tc := range []struct{ verb, path, body, want string }{

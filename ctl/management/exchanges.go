@@ -60,7 +60,7 @@ func (r *request) fillExchangeStats(all []exchange) error {
 
 // findExchange looks up an exchange in the path's virtual host. The default exchange is named amq.default or "".
 func (r *request) findExchange(name string) (info.Exchange, bool, error) {
-	all, err := admin.ListExchanges.All(r.Context(), r.node(), admin.ObjectName{VHost: r.path["vhost"]})
+	all, err := admin.ListExchanges.All(r.Context(), r.node(), admin.ObjectName{VHost: r.path["vhost"], Name: amqpExchangeName(name)})
 	i := slices.IndexFunc(all, func(x info.Exchange) bool { return x.Name == amqpExchangeName(name) })
 	if err != nil || i < 0 {
 		return info.Exchange{}, false, err
@@ -188,13 +188,13 @@ func escapeKey(key string) string {
 }
 
 // bindings returns the bindings of the path's virtual host, or else of all visible ones.
-func (r *request) bindings() ([]info.Binding, error) {
+func (r *request) bindings(filter admin.BindingFilter) ([]info.Binding, error) {
 	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
 	var all []info.Binding
-	for _, vhost := range r.vhosts() {
-		some, err := admin.ListBindings.All(r.Context(), r.node(), admin.ObjectName{VHost: vhost})
+	for _, filter.VHost = range r.vhosts() {
+		some, err := admin.ListBindings.All(r.Context(), r.node(), filter)
 		if err != nil {
 			return nil, err
 		}
@@ -203,9 +203,9 @@ func (r *request) bindings() ([]info.Binding, error) {
 	return all, nil
 }
 
-// bindingsThat lists the visible bindings for which keep is true, or all if keep is nil.
-func (r *request) bindingsThat(keep func(info.Binding) bool) (any, error) {
-	all, err := r.bindings()
+// bindingsThat lists the visible bindings that the filter selects and for which keep, unless it is nil, is true.
+func (r *request) bindingsThat(filter admin.BindingFilter, keep func(info.Binding) bool) (any, error) {
+	all, err := r.bindings(filter)
 	var out []binding
 	for _, b := range all {
 		if keep == nil || keep(b) {
@@ -215,13 +215,13 @@ func (r *request) bindingsThat(keep func(info.Binding) bool) (any, error) {
 	return list[binding]{all: out}, err
 }
 
-func (r *request) listBindings() (any, error) { return r.bindingsThat(nil) }
+func (r *request) listBindings() (any, error) { return r.bindingsThat(admin.BindingFilter{}, nil) }
 
 func (r *request) listQueueBindings() (any, error) {
 	if err := r.needQueue(); err != nil {
 		return nil, err
 	}
-	return r.bindingsThat(func(b info.Binding) bool { return b.DestinationKind == "queue" && b.Destination == r.path["name"] })
+	return r.bindingsThat(admin.BindingFilter{Kind: "queue", Destination: r.path["name"]}, nil)
 }
 
 // needExchange fails with 404 unless the exchange that the path names exists.
@@ -237,33 +237,35 @@ func (r *request) listBindingsFrom() (any, error) {
 	if err := r.needExchange(); err != nil {
 		return nil, err
 	}
-	return r.bindingsThat(func(b info.Binding) bool { return b.Source == amqpExchangeName(r.path["name"]) })
+	source := amqpExchangeName(r.path["name"]) // The empty name of the default exchange selects all bindings.
+	return r.bindingsThat(admin.BindingFilter{Source: source}, func(b info.Binding) bool { return b.Source == source })
 }
 
 func (r *request) listBindingsTo() (any, error) {
 	if err := r.needExchange(); err != nil {
 		return nil, err
 	}
-	return r.bindingsThat(func(b info.Binding) bool {
-		return b.DestinationKind == "exchange" && b.Destination == amqpExchangeName(r.path["name"])
-	})
+	return r.bindingsThat(admin.BindingFilter{Kind: "exchange", Destination: amqpExchangeName(r.path["name"])}, nil)
 }
 
-// matchesPathEnds reports whether a binding has the source and the destination that the path names.
-func (r *request) matchesPathEnds(b info.Binding) bool {
-	kind := map[string]string{"q": "queue", "e": "exchange"}[r.path["kind"]]
-	destination := r.path["destination"]
-	if kind == "exchange" {
-		destination = amqpExchangeName(destination)
+// toPathDestination selects the bindings to the destination that the path names.
+func (r *request) toPathDestination() admin.BindingFilter {
+	if r.path["kind"] == "e" {
+		return admin.BindingFilter{Kind: "exchange", Destination: amqpExchangeName(r.path["destination"])}
 	}
-	return b.Source == amqpExchangeName(r.path["source"]) && b.DestinationKind == kind && b.Destination == destination
+	return admin.BindingFilter{Kind: "queue", Destination: r.path["destination"]}
+}
+
+// isFromPathSource reports whether a binding has the source that the path names.
+func (r *request) isFromPathSource(b info.Binding) bool {
+	return b.Source == amqpExchangeName(r.path["source"])
 }
 
 func (r *request) listBindingsBetween() (any, error) {
 	if err := r.checkDestinationKind(); err != nil {
 		return nil, err
 	}
-	return r.bindingsThat(r.matchesPathEnds)
+	return r.bindingsThat(r.toPathDestination(), r.isFromPathSource)
 }
 
 // checkDestinationKind fails with 404 unless the path's kind of destination is q (queue) or e (exchange).
@@ -310,18 +312,18 @@ func (r *request) findBinding() (info.Binding, error) {
 	if err := r.checkDestinationKind(); err != nil {
 		return info.Binding{}, err
 	}
-	all, err := r.bindings()
+	all, err := r.bindings(r.toPathDestination())
 	if err != nil {
 		return info.Binding{}, err
 	}
 	given := r.path["properties"]
 	for _, b := range all {
-		if r.matchesPathEnds(b) && propertiesKey(b) == given {
+		if r.isFromPathSource(b) && propertiesKey(b) == given {
 			return b, nil
 		}
 	}
 	for _, b := range all { // if the client sent the key exactly as the API returned it, the router has unescaped it
-		if plain, err := url.PathUnescape(propertiesKey(b)); err == nil && r.matchesPathEnds(b) && plain == given {
+		if plain, err := url.PathUnescape(propertiesKey(b)); err == nil && r.isFromPathSource(b) && plain == given {
 			return b, nil
 		}
 	}

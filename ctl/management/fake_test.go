@@ -54,7 +54,7 @@ func (defaultVHostOnly) Allows(q door.PermissionQuery) bool { return q.VHost == 
 
 func (f *fakeNode) Self() admin.Node {
 	return admin.NewHandlers(nil, f.handlers, []admin.Handler{
-		admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) {
+		admin.HandleList(admin.ListVHosts, func(context.Context, admin.ObjectName) ([]info.VHost, error) {
 			return []info.VHost{{Name: "/"}, {Name: "closed"}}, nil
 		}),
 		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) {

@@ -127,7 +127,7 @@ func (r *request) checkMetadata() (any, error) {
 
 func (r *request) checkMetadataHasData() (any, error) {
 	found := false
-	err := admin.ListVHosts.Each(r.Context(), r.node(), admin.None{}, func(info.VHost) error { found = true; return nil })
+	err := admin.ListVHosts.Each(r.Context(), r.node(), admin.ObjectName{}, func(info.VHost) error { found = true; return nil })
 	if err != nil {
 		return nil, err
 	} else if !found {

@@ -40,7 +40,7 @@ func (k policyKind) list(r *request) (any, error) {
 }
 
 func (k policyKind) find(r *request) (info.Policy, bool, error) {
-	all, err := k.all.All(r.Context(), r.node(), admin.ObjectName{VHost: r.path["vhost"]})
+	all, err := k.all.All(r.Context(), r.node(), admin.ObjectName{VHost: r.path["vhost"], Name: r.path["name"]})
 	i := slices.IndexFunc(all, func(p info.Policy) bool { return p.Name == r.path["name"] })
 	if err != nil || i < 0 {
 		return info.Policy{}, false, err

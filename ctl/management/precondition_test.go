@@ -11,7 +11,7 @@ import (
 )
 
 func TestConditionalPutOfAUser(t *testing.T) {
-	a := newAPI(t, nil, admin.HandleList(admin.ListUsers, func(context.Context, admin.None) ([]info.User, error) {
+	a := newAPI(t, nil, admin.HandleList(admin.ListUsers, func(context.Context, admin.ObjectName) ([]info.User, error) {
 		return []info.User{{Name: "ada"}, {Name: "guarded", Tags: info.Tags{"protected"}}}, nil
 	}))
 	node := &recordingNode{fakeNode: a.node.(*fakeNode)}

@@ -66,7 +66,7 @@ func TestNoRouteGoesByStaleRights(t *testing.T) {
 func cutOffNode() *stalledNode {
 	const upstream = `{"uri":"amqp://mover:hidden@far"}`
 	return &stalledNode{cutOff: true, fakeNode: fakeNode{[]admin.Handler{
-		admin.HandleList(admin.ListUsers, func(context.Context, admin.None) ([]info.User, error) {
+		admin.HandleList(admin.ListUsers, func(context.Context, admin.ObjectName) ([]info.User, error) {
 			return []info.User{{Name: "user", PasswordHash: "hidden"}, {Name: "without permissions", PasswordHash: "hidden"}}, nil
 		}),
 		admin.HandleList(admin.ListParameters, func(context.Context, admin.AccessQuery) ([]info.Parameter, error) {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -163,12 +162,9 @@ func (r *request) mayAccessVHost(vhost string) bool {
 
 // needVHost fails with 404 if the virtual host does not exist. The error's body depends on the HTTP verb.
 func (r *request) needVHost(name, verb string) error {
-	vhosts, err := admin.ListVHosts.All(r.Context(), r.node(), admin.None{})
-	switch {
-	case err != nil:
+	switch _, exists, err := r.findVHostInfo(name); {
+	case err != nil, exists:
 		return err
-	case slices.ContainsFunc(vhosts, func(v info.VHost) bool { return v.Name == name }):
-		return nil
 	case verb == http.MethodPut || verb == http.MethodPost:
 		return missing("vhost_not_found")
 	}
@@ -190,13 +186,13 @@ func (r *request) loadVisible(all bool) error {
 	if r.visible != nil {
 		return nil
 	}
-	vhosts, err := admin.ListVHosts.All(r.Context(), r.node(), admin.None{})
-	if err != nil {
-		return err
-	}
 	only, one := r.path["vhost"]
 	if chosen := r.URL.Query().Get("warren_vhost"); chosen != "" && !one && r.Method == http.MethodGet {
 		only, one = chosen, true
+	}
+	vhosts, err := admin.ListVHosts.All(r.Context(), r.node(), admin.ObjectName{VHost: only})
+	if err != nil {
+		return err
 	}
 	r.visible = map[string]bool{}
 	for _, v := range vhosts {

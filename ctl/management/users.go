@@ -14,7 +14,7 @@ import (
 // file (importDefinition). The results done and changed are HTTP statuses: 204, or 201 for a new object.
 
 func (r *request) users() ([]info.User, error) {
-	return admin.ListUsers.All(r.Context(), r.node(), admin.None{})
+	return admin.ListUsers.All(r.Context(), r.node(), admin.ObjectName{})
 }
 
 func (r *request) listUsers() (any, error) {
@@ -34,7 +34,7 @@ func (r *request) listUsersWithoutPermissions() (any, error) {
 }
 
 func (r *request) findUser(name string) (info.User, bool, error) {
-	all, err := r.users()
+	all, err := admin.ListUsers.All(r.Context(), r.node(), admin.ObjectName{Name: name})
 	i := slices.IndexFunc(all, func(u info.User) bool { return u.Name == name })
 	if err != nil || i < 0 {
 		return info.User{}, false, err
@@ -198,8 +198,17 @@ func (r *request) listTopicPermissions() (any, error) {
 	return list[info.TopicPermission]{all: all}, err
 }
 
+// ofPathUser lists what the path's user has in the path's virtual host. A user who does not exist has nothing.
+func ofPathUser[T any](r *request, request admin.List[admin.AccessQuery, T]) ([]T, error) {
+	all, err := request.All(r.Context(), r.node(), admin.AccessQuery{VHost: r.path["vhost"], ByHost: true, User: r.path["user"], ByUser: true})
+	if admin.CodeOf(err) == admin.CodeNoSuchUser {
+		return nil, nil
+	}
+	return all, err
+}
+
 func (r *request) findPermission() (p info.Permission, ok bool, err error) {
-	all, err := admin.ListPermissions.All(r.Context(), r.node(), admin.AccessQuery{VHost: r.path["vhost"], ByHost: true})
+	all, err := ofPathUser(r, admin.ListPermissions)
 	i := slices.IndexFunc(all, func(p info.Permission) bool { return p.User == r.path["user"] })
 	if err != nil || i < 0 {
 		return p, false, err
@@ -249,8 +258,7 @@ func (r *request) deletePermission() (any, error) {
 
 // topicPermissions returns the topic permissions of the path's user in the path's virtual host, one for each exchange.
 func (r *request) topicPermissions() ([]info.TopicPermission, error) {
-	all, err := admin.ListTopicPermissions.All(r.Context(), r.node(), admin.AccessQuery{VHost: r.path["vhost"], ByHost: true})
-	return slices.DeleteFunc(all, func(p info.TopicPermission) bool { return p.User != r.path["user"] }), err
+	return ofPathUser(r, admin.ListTopicPermissions)
 }
 
 func (r *request) getTopicPermissions() (any, error) {

@@ -88,7 +88,7 @@ func (r *request) listVHosts() (any, error) {
 	if err := r.loadMonitoredVHosts(); err != nil {
 		return nil, err
 	}
-	vhosts, err := admin.ListVHosts.All(r.Context(), r.node(), admin.None{})
+	vhosts, err := admin.ListVHosts.All(r.Context(), r.node(), admin.ObjectName{})
 	var all []vhost
 	for _, v := range vhosts {
 		if r.canSeeVHost(v.Name) {
@@ -102,7 +102,7 @@ func (r *request) listVHosts() (any, error) {
 }
 
 func (r *request) findVHostInfo(name string) (info.VHost, bool, error) {
-	vhosts, err := admin.ListVHosts.All(r.Context(), r.node(), admin.None{})
+	vhosts, err := admin.ListVHosts.All(r.Context(), r.node(), admin.ObjectName{VHost: name})
 	i := slices.IndexFunc(vhosts, func(v info.VHost) bool { return v.Name == name })
 	if err != nil || i < 0 {
 		return info.VHost{}, false, err

@@ -151,7 +151,7 @@ func (a accessAdmin) listPermissions(_ context.Context, q admin.AccessQuery) (ou
 		if err = exists(s, q); err != nil {
 			return
 		}
-		for _, p := range s.AllPermissions() {
+		for _, p := range permissionsFor(s, q) {
 			if queryMatches(q, p.User, p.Vhost) {
 				out = append(out, info.Permission{User: p.User, VHost: p.Vhost, Configure: p.Configure, Write: p.Write, Read: p.Read})
 			}
@@ -165,7 +165,7 @@ func (a accessAdmin) listTopicPermissions(_ context.Context, q admin.AccessQuery
 		if err = exists(s, q); err != nil {
 			return
 		}
-		for _, p := range s.TopicPermissions() {
+		for _, p := range topicPermissionsFor(s, q) {
 			if queryMatches(q, p.User, p.Vhost) {
 				out = append(out, info.TopicPermission{User: p.User, VHost: p.Vhost, Exchange: p.Exchange, Write: p.Write, Read: p.Read})
 			}
@@ -174,9 +174,9 @@ func (a accessAdmin) listTopicPermissions(_ context.Context, q admin.AccessQuery
 	return out, err
 }
 
-func (a accessAdmin) listUsers(context.Context, admin.None) (out []info.User, _ error) {
+func (a accessAdmin) listUsers(_ context.Context, only admin.ObjectName) (out []info.User, _ error) {
 	a.n.View(func(s *state.State) {
-		for _, u := range s.Users() {
+		for _, u := range namedOrAll(only.Name, s.User, s.Users) {
 			out = append(out, export.User(u, s.UserLimits(u.Name)))
 		}
 	})

@@ -118,7 +118,7 @@ func (a parameterAdmin) listParameters(_ context.Context, q admin.AccessQuery) (
 		if err = exists(s, q); err != nil {
 			return
 		}
-		for _, v := range s.Vhosts() {
+		for _, v := range namedOrAll(q.VHost, s.Vhost, s.Vhosts) {
 			if q.ByHost && v.Name != q.VHost {
 				continue
 			}

@@ -24,7 +24,7 @@ func (a policyAdmin) handlers() []admin.Handler {
 	}
 	list := func(operator bool) func(context.Context, admin.ObjectName) ([]info.Policy, error) {
 		return func(_ context.Context, p admin.ObjectName) ([]info.Policy, error) {
-			return a.listPolicies(p.VHost, operator)
+			return a.listPolicies(p, operator)
 		}
 	}
 	return []admin.Handler{
@@ -67,13 +67,15 @@ func (a policyAdmin) clearPolicy(ctx context.Context, vhost, name string, operat
 	return a.propose(ctx, &state.ClearPolicy{Vhost: vhost, Name: name, Operator: operator})
 }
 
-func (a policyAdmin) listPolicies(vhost string, operator bool) ([]info.Policy, error) {
+func (a policyAdmin) listPolicies(only admin.ObjectName, operator bool) ([]info.Policy, error) {
+	vhost := only.VHost
 	if !a.hasVhost(vhost) {
 		return nil, noVhost(vhost)
 	}
 	var out []info.Policy
 	a.n.View(func(s *state.State) {
-		for _, p := range s.Policies(vhost, operator) {
+		find := func(name string) (*state.Policy, bool) { return s.Policy(vhost, name, operator) }
+		for _, p := range namedOrAll(only.Name, find, func() []*state.Policy { return s.Policies(vhost, operator) }) {
 			out = append(out, export.Policy(p))
 		}
 	})

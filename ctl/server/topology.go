@@ -53,7 +53,8 @@ func (a topologyAdmin) handlers() []admin.Handler {
 
 func (a topologyAdmin) listExchanges(_ context.Context, t admin.ObjectName) (out []info.Exchange, _ error) {
 	a.n.View(func(s *state.State) {
-		for _, x := range s.Exchanges(t.VHost) {
+		find := func(name string) (*state.Exchange, bool) { return s.Exchange(t.VHost, name) }
+		for _, x := range namedOrAll(t.Name, find, func() []*state.Exchange { return s.Exchanges(t.VHost) }) {
 			out = append(out, export.Exchange(x))
 		}
 	})
@@ -65,22 +66,37 @@ func (a topologyAdmin) exchangeDependents(_ context.Context, x admin.ObjectName)
 	return d, nil
 }
 
-// listBindings lists the bindings of a virtual host, beginning with the implicit binding of each queue to the default exchange.
-func (a topologyAdmin) listBindings(_ context.Context, t admin.ObjectName) (out []info.Binding, _ error) {
+// listBindings lists the selected bindings, beginning with the implicit binding of each queue to the default exchange.
+func (a topologyAdmin) listBindings(_ context.Context, f admin.BindingFilter) (out []info.Binding, _ error) {
 	a.n.View(func(s *state.State) {
-		for _, q := range s.VhostQueues(t.VHost) {
+		queues, bindings := selectBindings(s, f)
+		for _, q := range queues {
 			out = append(out, info.Binding{
-				VHost: t.VHost, Destination: q.Name, DestinationKind: string(state.KindQueue), RoutingKey: q.Name,
+				VHost: f.VHost, Destination: q.Name, DestinationKind: string(state.KindQueue), RoutingKey: q.Name,
 			})
 		}
-		for _, b := range s.Bindings(t.VHost) {
+		for _, b := range bindings {
 			out = append(out, export.Binding(b))
 		}
 	})
 	return out, nil
 }
 
-func (a topologyAdmin) listVHosts(context.Context, admin.None) (out []info.VHost, _ error) {
+// selectBindings returns the queues whose implicit bindings the filter selects, and the other selected bindings.
+func selectBindings(s *state.State, f admin.BindingFilter) (queues []*state.Queue, _ []*state.Binding) {
+	switch kind := state.Kind(f.Kind); {
+	case kind != "":
+		if q, exists := s.Queue(f.VHost, f.Destination); exists && kind == state.KindQueue {
+			queues = append(queues, q)
+		}
+		return queues, s.BindingsTo(f.VHost, kind, f.Destination)
+	case f.Source != "":
+		return nil, s.BindingsFrom(f.VHost, f.Source)
+	}
+	return s.VhostQueues(f.VHost), s.Bindings(f.VHost)
+}
+
+func (a topologyAdmin) listVHosts(_ context.Context, only admin.ObjectName) (out []info.VHost, _ error) {
 	// RabbitMQ lists a virtual host's state on each node, and here that is the node's own state. knowledge says which nodes this node
 	// cannot reach (IsUnreachable), and whether it is out of touch with a majority (Stale).
 	knowledge := a.prober.Visibility()
@@ -96,7 +112,7 @@ func (a topologyAdmin) listVHosts(context.Context, admin.None) (out []info.VHost
 			}
 			running = append(running, info.NodeText{Node: n.Name, Text: text})
 		}
-		for _, v := range s.Vhosts() {
+		for _, v := range namedOrAll(only.VHost, s.Vhost, s.Vhosts) {
 			kind := v.DefaultQueueType
 			if kind == "" {
 				kind = cmp.Or(a.cfg.Config.QueueTypes.Default, "classic")

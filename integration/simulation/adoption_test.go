@@ -103,7 +103,7 @@ func (n *Node) hasUsers(want string) {
 	n.c.t.Helper()
 	var got []string
 	must(n.c.t, n.Ask(func(ctx context.Context, a admin.Node) error {
-		users, err := admin.ListUsers.All(ctx, a, admin.None{})
+		users, err := admin.ListUsers.All(ctx, a, admin.ObjectName{})
 		for _, u := range users {
 			got = append(got, fmt.Sprint(u.Name, u.Tags))
 		}

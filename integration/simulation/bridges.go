@@ -125,7 +125,7 @@ func federateExchange(c *Cluster) error {
 	}
 	return c.far.Nodes[0].Ask(func(ctx context.Context, a admin.Node) error {
 		for {
-			bindings, err := admin.ListBindings.All(ctx, a, admin.ObjectName{VHost: "/"})
+			bindings, err := admin.ListBindings.All(ctx, a, admin.BindingFilter{VHost: "/"})
 			if err != nil || slices.ContainsFunc(bindings, func(b info.Binding) bool {
 				return b.Source == "amq.fanout" && strings.HasPrefix(b.Destination, federation.BufferPrefix)
 			}) {

@@ -22,7 +22,7 @@ func (n *Node) view() (text string, queues []info.Queue, err error) {
 		if err != nil {
 			return err
 		}
-		bindings, err := admin.ListBindings.All(ctx, a, admin.ObjectName{VHost: "/"})
+		bindings, err := admin.ListBindings.All(ctx, a, admin.BindingFilter{VHost: "/"})
 		if err != nil {
 			return err
 		}

@@ -137,7 +137,7 @@ func (im *imported) count(ctx context.Context, a admin.Node) (queues, bindings i
 			return 0, 0, fmt.Errorf("%s is %s; it reports %d lost messages, perhaps more: %t", q.Name, q.State, q.Lost, q.LostMore)
 		}
 	}
-	bound, err := admin.ListBindings.All(ctx, a, admin.ObjectName{VHost: "/"})
+	bound, err := admin.ListBindings.All(ctx, a, admin.BindingFilter{VHost: "/"})
 	for _, b := range bound {
 		if b.Source == im.name {
 			bindings++

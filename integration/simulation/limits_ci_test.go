@@ -142,7 +142,7 @@ func TestLoadDefinitionsIsExemptFromTheLimitOfMemory(t *testing.T) {
 		c.Eventually(time.Minute, "the definitions are loaded", func() bool {
 			var vhosts []info.VHost
 			err := n.Ask(func(ctx context.Context, n admin.Node) (err error) {
-				vhosts, err = admin.ListVHosts.All(ctx, n, admin.None{})
+				vhosts, err = admin.ListVHosts.All(ctx, n, admin.ObjectName{})
 				return err
 			})
 			return err == nil && len(vhosts) == 1 && vhosts[0].Name == "loaded"

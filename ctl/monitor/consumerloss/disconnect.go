@@ -97,7 +97,7 @@ func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {
 		},
 		Stranded: Loss{cause: "they expire into queues that are not durable", Remedy: "Let the queues get empty, route their dead letters to durable ones"},
 	}
-	vhosts, err := admin.ListVHosts.All(ctx, n, admin.None{})
+	vhosts, err := admin.ListVHosts.All(ctx, n, admin.ObjectName{})
 	for i := 0; err == nil && i < len(vhosts); i++ {
 		err = p.addVHostLosses(ctx, n, vhosts[i].Name, &all)
 	}

@@ -39,7 +39,7 @@ func (p Plan) topology(ctx context.Context, n admin.Node, vhost string, queues [
 	if err != nil {
 		return t, err
 	}
-	bindings, err := admin.ListBindings.All(ctx, n, admin.ObjectName{VHost: vhost})
+	bindings, err := admin.ListBindings.All(ctx, n, admin.BindingFilter{VHost: vhost})
 	if err != nil {
 		return t, err
 	}

@@ -23,7 +23,7 @@ func nodeWith(self string, queues []info.Queue) admin.Node {
 		}),
 		admin.HandleList(admin.ClientsOfNode, func(context.Context, admin.None) (c []admin.NodeClients, _ error) { return c, nil }),
 		admin.HandleList(admin.Logins, func(context.Context, admin.Switch) ([]admin.LoginCount, error) { return nil, nil }),
-		admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) { return []info.VHost{{Name: "v"}}, nil }),
+		admin.HandleList(admin.ListVHosts, func(context.Context, admin.ObjectName) ([]info.VHost, error) { return []info.VHost{{Name: "v"}}, nil }),
 		admin.HandleList(admin.ListQueues, func(_ context.Context, query admin.QueueQuery) (found []info.Queue, _ error) {
 			for _, q := range queues {
 				q.VHost = "v"

@@ -71,13 +71,13 @@ func node() admin.Node {
 		admin.HandleList(admin.ListExchanges, func(context.Context, admin.ObjectName) ([]info.Exchange, error) {
 			return []info.Exchange{{Name: "x", Type: "topic"}}, nil
 		}),
-		admin.HandleList(admin.ListBindings, func(context.Context, admin.ObjectName) ([]info.Binding, error) {
+		admin.HandleList(admin.ListBindings, func(context.Context, admin.BindingFilter) ([]info.Binding, error) {
 			return []info.Binding{{Source: "x"}, {Source: "x"}, {}}, nil
 		}),
 		admin.HandleList(admin.Logins, func(context.Context, admin.Switch) ([]admin.LoginCount, error) {
 			return []admin.LoginCount{{Protocol: "amqp091", Failed: 1, Succeeded: 2}}, nil
 		}),
-		admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) {
+		admin.HandleList(admin.ListVHosts, func(context.Context, admin.ObjectName) ([]info.VHost, error) {
 			return []info.VHost{{Name: "v", Quota: &info.Quota{}}, {Name: "w"}}, nil
 		}),
 		admin.HandleRows(admin.ListQueues, func(_ context.Context, q admin.QueueQuery, row func(info.Queue) error) error {
@@ -187,7 +187,7 @@ func TestNothingToCount(t *testing.T) {
 			admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (c admin.Cluster, _ error) { return c, nil }),
 			admin.HandleList(admin.ClientsOfNode, func(context.Context, admin.None) (c []admin.NodeClients, _ error) { return c, nil }),
 			admin.HandleList(admin.Logins, func(context.Context, admin.Switch) ([]admin.LoginCount, error) { return nil, nil }),
-			admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) { return nil, nil }),
+			admin.HandleList(admin.ListVHosts, func(context.Context, admin.ObjectName) ([]info.VHost, error) { return nil, nil }),
 		})
 		var log strings.Builder
 		New(config.Default().Prometheus, empty, NodeInfo{Node: "n"}, slog.New(slog.NewTextHandler(&log, nil))).ServeHTTP(w, r)

@@ -19,7 +19,7 @@ func (c *collector) queues(f *figures) error {
 	if !f.hasMetadata() {
 		return nil
 	}
-	vhosts, err := admin.ListVHosts.All(c.ctx, c.node, admin.None{})
+	vhosts, err := admin.ListVHosts.All(c.ctx, c.node, admin.ObjectName{})
 	if err != nil && admin.CodeOf(err) != admin.CodeUnavailable { // a node that is starting has no masters
 		return err
 	}

@@ -12,7 +12,7 @@ func (c *collector) sendTopology(f *figures) error {
 	if !c.detailed || !f.hasMetadata() || !slices.ContainsFunc([]string{"vhost_status", "exchange_names", "exchange_bindings"}, c.wants) {
 		return nil
 	}
-	vhosts, err := admin.ListVHosts.All(c.ctx, c.node, admin.None{})
+	vhosts, err := admin.ListVHosts.All(c.ctx, c.node, admin.ObjectName{})
 	if admin.CodeOf(err) == admin.CodeUnavailable { // the node is starting
 		return nil
 	}
@@ -38,7 +38,7 @@ func (c *collector) sendExchangesOf(vhost string) error {
 	bindings := map[string]float64{}
 	if c.wants("exchange_bindings") {
 		count := func(b info.Binding) error { bindings[b.Source]++; return nil }
-		if err := admin.ListBindings.Each(c.ctx, c.node, admin.ObjectName{VHost: vhost}, count); err != nil {
+		if err := admin.ListBindings.Each(c.ctx, c.node, admin.BindingFilter{VHost: vhost}, count); err != nil {
 			return err
 		}
 	}

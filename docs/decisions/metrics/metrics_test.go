@@ -30,7 +30,7 @@ func node() admin.Node {
 		admin.HandleQuery(admin.ClusterStatus, zero),
 		admin.HandleList(admin.ClientsOfNode, zero),
 		admin.HandleList(admin.Logins, zero),
-		admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) { return []info.VHost{{Name: "/"}}, nil }),
+		admin.HandleList(admin.ListVHosts, func(context.Context, admin.ObjectName) ([]info.VHost, error) { return []info.VHost{{Name: "/"}}, nil }),
 		admin.HandleRows(admin.ListQueues, func(_ context.Context, _ admin.QueueQuery, row func(info.Queue) error) (err error) {
 			for i := 0; i < 10_000 && err == nil; i++ {
 				err = row(info.Queue{Name: fmt.Sprintf("q%05d", i), VHost: "/", Mirrored: true, Figures: info.Figures{Messages: uint64(i)}})

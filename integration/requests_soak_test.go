@@ -18,7 +18,7 @@ import (
 	"warren/metadata/base/must"
 )
 
-// repetitions is how often each request is sent. Processor time is counted in steps of 10 ms, so fewer would not do.
+// repetitions is how often each request is sent. With fewer, the work of a cluster at rest would hide that of a cheap request.
 const repetitions = 100
 
 // BenchmarkRequestsInALargeCluster sends each request that changes something to two clusters, of which one has ten times the objects of the
@@ -144,5 +144,5 @@ func (m *requestMeter) measure(request, prefix string, send func(name string)) {
 			send(name)
 		}
 	})
-	m.costs[request] = max(used-time.Duration(m.atRest*float64(took)), 10*time.Millisecond) / repetitions
+	m.costs[request] = max(used-time.Duration(m.atRest*float64(took)), time.Millisecond) / repetitions
 }

@@ -7,12 +7,17 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
 )
 
-// CPU returns the CPU time, user and system, that a process has used, in steps of 10 ms. It fails if the process is gone.
+// CPU returns the CPU time, user and system, that a process has used. It fails if the process is gone.
 func CPU(pid int) (time.Duration, error) {
-	stat, err := read(pid, procfs.Proc.Stat)
-	return time.Duration(stat.CPUTime() * float64(time.Second)).Round(time.Millisecond), err
+	var used unix.Timespec
+	// The first argument is Linux's ID for the clock of a process, as clock_getcpuclockid(3) makes it. /proc counts only in steps of 10 ms.
+	if err := unix.ClockGettime(^int32(pid)<<3|2, &used); err != nil {
+		return 0, fmt.Errorf("read the processor time of process %d: %w", pid, err)
+	}
+	return time.Duration(used.Nano()), nil
 }
 
 // RSS returns a process's resident memory in bytes. It fails if the process is gone.

@@ -9,6 +9,12 @@ import (
 	"warren/dataplane/base/info/vitals"
 )
 
+// ActivityQuery is the argument of Activity.
+type ActivityQuery struct {
+	// TrafficOnly lets the node leave out all but NodeActivity.Traffic, since some other fields cost more with each queue.
+	TrafficOnly bool `msgpack:"traffic_only,omitempty"`
+}
+
 // NodeActivity is what a node has counted since it started.
 type NodeActivity struct {
 	ClusterID   string        `json:"cluster_id"`

@@ -34,7 +34,7 @@ const (
 	// Events follows what happens on the node. Error: CodePattern.
 	Events List[EventQuery, Event] = "events"
 	// Activity is what a node has counted since it started.
-	Activity Query[None, NodeActivity] = "activity"
+	Activity Query[ActivityQuery, NodeActivity] = "activity"
 	// Series returns time series of the figures that this node has measured. For each query it adds up the objects that the query names.
 	Series List[[]SeriesQuery, FigureSeries] = "series"
 	// ClusterSeries is Series for the whole cluster, from the node's copy of what all nodes have measured. It leaves out

@@ -142,7 +142,7 @@ func (n *node) subject() subject { return subject{kind: admin.SeriesNode, names:
 
 // fillNodeActivity fills in, for each node that has answered, its counters of created and closed objects and its number of queue masters.
 func (r *request) fillNodeActivity(all []node) error {
-	activities, err := r.activities(r.Context())
+	activities, err := r.activities(r.Context(), admin.ActivityQuery{})
 	for i := range all {
 		if all[i].nodeFigures == nil {
 			continue

@@ -109,7 +109,7 @@ func (r *request) overview() (any, error) {
 	if err := r.count(r.Context(), &o); err != nil {
 		return nil, err
 	}
-	for _, n := range askRunning(r.Context(), r.api, cluster.Nodes, activityOf) {
+	for _, n := range askRunning(r.Context(), r.api, cluster.Nodes, activityOf(admin.ActivityQuery{})) {
 		o.LastBackup = max(o.LastBackup, n.LastBackup)
 		if age := admin.OldestStandby(n.Standbys).Seconds(); age > 0 && (o.StandbyAge == 0 || age < o.StandbyAge) {
 			o.StandbyAge = age // the lowest age counts: a higher one means that a node has missed the standby's report

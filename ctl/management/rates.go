@@ -157,12 +157,12 @@ func idleSince(m info.Messages) *string {
 }
 
 // activities fetches the counters of all running nodes in parallel. A node that does not answer is not in the result.
-func (r *request) activities(ctx context.Context) (map[string]admin.NodeActivity, error) {
+func (r *request) activities(ctx context.Context, q admin.ActivityQuery) (map[string]admin.NodeActivity, error) {
 	cluster, err := admin.ClusterStatus.Ask(ctx, r.node(), admin.None{})
 	if err != nil {
 		return nil, err
 	}
-	return askRunning(ctx, r.api, cluster.Nodes, activityOf), nil
+	return askRunning(ctx, r.api, cluster.Nodes, activityOf(q)), nil
 }
 
 // peerTimeout is how long askRunning waits for a node.
@@ -194,15 +194,17 @@ func askRunning[T any](ctx context.Context, a *API, nodes []info.Node, ask func(
 	return all
 }
 
-// activityOf fetches one node's counters, for use with askRunning.
-func activityOf(ctx context.Context, n admin.Node) (admin.NodeActivity, error) {
-	return admin.Activity.Ask(ctx, n, admin.None{})
+// activityOf returns the function that fetches one node's counters, for use with askRunning.
+func activityOf(q admin.ActivityQuery) func(context.Context, admin.Node) (admin.NodeActivity, error) {
+	return func(ctx context.Context, n admin.Node) (admin.NodeActivity, error) {
+		return admin.Activity.Ask(ctx, n, q)
+	}
 }
 
 // traffic sums the message statistics of all nodes, by virtual host or, with ofExchanges, by exchange. The key is the virtual host and the
 // exchange's name.
 func (r *request) traffic(ofExchanges bool) (map[[2]string]*info.Messages, error) {
-	nodes, err := r.activities(r.Context())
+	nodes, err := r.activities(r.Context(), admin.ActivityQuery{TrafficOnly: true})
 	sums := map[[2]string]*info.Messages{}
 	for _, n := range nodes {
 		for _, t := range n.Traffic {

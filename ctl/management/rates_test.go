@@ -79,7 +79,7 @@ func TestOverviewRates(t *testing.T) {
 		admin.HandleList(admin.ListExchanges, func(context.Context, admin.ObjectName) ([]info.Exchange, error) { return nil, nil }),
 		admin.HandleRows(admin.ListConnections, func(context.Context, admin.None, func(info.Connection) error) error { return nil }),
 		admin.HandleQuery(admin.Status, func(context.Context, admin.None) (admin.NodeStatus, error) { return admin.NodeStatus{}, nil }),
-		admin.HandleQuery(admin.Activity, func(context.Context, admin.None) (admin.NodeActivity, error) {
+		admin.HandleQuery(admin.Activity, func(context.Context, admin.ActivityQuery) (admin.NodeActivity, error) {
 			return admin.NodeActivity{Traffic: []info.Traffic{{VHost: "/", Messages: counts}, {VHost: "/", OfExchange: true, Messages: counts}, {VHost: "closed", Messages: counts}}}, nil
 		}))...)
 	w := ask(a, "GET", "/api/overview?columns=message_stats.publish", "management", "")

@@ -66,7 +66,7 @@ func (a clientAdmin) listChannels(ctx context.Context, _ admin.None, row func(in
 
 // listConsumers lists the consumers in a virtual host, or of one queue if t names one, with what the queues' masters report about each.
 func (a clientAdmin) listConsumers(ctx context.Context, t admin.ObjectName, row func(info.Consumer) error) error {
-	activity, complete := a.n.Masters.Activities(ctx, t.VHost)
+	activity, complete := a.n.Masters.Activities(ctx, t.VHost, t.Name)
 	held := a.n.Masters.UnackedStats(ctx, t.VHost, t.Name)
 	silent, err := a.n.Clients.List(ctx, clients.Consumers, t.VHost, func(c clients.Client) error {
 		for _, k := range c.Consumers {

@@ -127,7 +127,7 @@ func (a doctorAdmin) traffic(ctx context.Context, nodes []string) []info.Traffic
 	answers := make([][]info.Traffic, len(nodes))
 	for i, node := range nodes {
 		asking.Go(func() {
-			if activity, err := admin.Activity.Ask(ctx, a.peer(node), admin.None{}); err == nil {
+			if activity, err := admin.Activity.Ask(ctx, a.peer(node), admin.ActivityQuery{TrafficOnly: true}); err == nil {
 				answers[i] = activity.Traffic
 			}
 		})

@@ -103,9 +103,9 @@ func (a queueAdmin) purgeQueue(ctx context.Context, t admin.ObjectName) (uint64,
 func (a queueAdmin) listQueues(ctx context.Context, query admin.QueueQuery, row func(info.Queue) error) error {
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) {
-		queues = s.VhostQueues(query.VHost)
+		queues = s.NamedQueues(query.VHost, query.Name)
 		for _, vhost := range query.MoreVHosts {
-			queues = append(queues, s.VhostQueues(vhost)...)
+			queues = append(queues, s.NamedQueues(vhost, query.Name)...)
 		}
 	})
 	var known admin.ClusterVisibility
@@ -114,7 +114,7 @@ func (a queueAdmin) listQueues(ctx context.Context, query admin.QueueQuery, row 
 	}
 	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool {
 		down := q.Status == state.QueueDown || knownStatus(q, known) == admin.StateUnknown
-		return query.Name != "" && q.Name != query.Name || query.Online && down || query.Offline && !down || query.Local && q.Master != a.cfg.Node
+		return (query.Online && down) || (query.Offline && !down) || (query.Local && q.Master != a.cfg.Node)
 	})
 	if !query.Figures {
 		d := a.describer(ctx, queues)

@@ -237,7 +237,10 @@ func (a runtimeAdmin) environment(context.Context, admin.None) (out []admin.Sett
 }
 
 // activity returns this node's counters, from which the metrics and the overview are made.
-func (a runtimeAdmin) activity(context.Context, admin.None) (admin.NodeActivity, error) {
+func (a runtimeAdmin) activity(_ context.Context, q admin.ActivityQuery) (admin.NodeActivity, error) {
+	if q.TrafficOnly {
+		return admin.NodeActivity{Traffic: a.n.Traffic.Sums()}, nil
+	}
 	out := admin.NodeActivity{Churn: a.n.Traffic.Messages(a.n.Traffic.Node), Traffic: a.n.Traffic.Sums(), Sizes: a.n.Traffic.Sizes()}
 	out.Total, out.Sockets, out.Discards = a.n.Traffic.Total(), a.n.Traffic.Sockets.Counts(), a.n.Traffic.Deaths.Discards()
 	out.AbandonedLetters = a.n.Traffic.Deaths.Abandoned()

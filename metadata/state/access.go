@@ -52,6 +52,17 @@ func (s *State) Exchange(vhost, name string) (*Exchange, bool) {
 	return largeGet(&s.exchanges, key(vhost, name))
 }
 
+// NamedQueues returns the queue with that name, if there is one, or VhostQueues if name is empty.
+func (s *State) NamedQueues(vhost, name string) []*Queue {
+	if name == "" {
+		return s.VhostQueues(vhost)
+	}
+	if q, exists := s.Queue(vhost, name); exists {
+		return []*Queue{q}
+	}
+	return nil
+}
+
 // Exchanges are a vhost's exchanges by ascending name.
 func (s *State) Exchanges(vhost string) []*Exchange { return largeUnder(&s.exchanges, key(vhost)) }
 

@@ -16,7 +16,7 @@ import (
 func nodeWith(self string, queues []info.Queue) admin.Node {
 	nodes := []info.Node{{Name: "leader", Status: "running", Leader: true}, {Name: "follower", Status: "running"}, {Name: "dead", Status: "down"}}
 	return admin.NewHandlers(nil, withoutFaults(), []admin.Handler{
-		admin.HandleQuery(admin.Activity, func(context.Context, admin.None) (a admin.NodeActivity, _ error) { return a, nil }),
+		admin.HandleQuery(admin.Activity, func(context.Context, admin.ActivityQuery) (a admin.NodeActivity, _ error) { return a, nil }),
 		admin.HandleQuery(admin.Status, func(context.Context, admin.None) (admin.NodeStatus, error) { return admin.NodeStatus{Name: self}, nil }),
 		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) {
 			return admin.Cluster{Node: self, Nodes: nodes}, nil

@@ -44,7 +44,7 @@ type collector struct {
 func (c *collector) collect() error {
 	var f figures // collects the node's answers
 	var err error
-	if f.NodeActivity, err = admin.Activity.Ask(c.ctx, c.node, admin.None{}); err != nil {
+	if f.NodeActivity, err = admin.Activity.Ask(c.ctx, c.node, admin.ActivityQuery{}); err != nil {
 		return err
 	}
 	c.sendIdentity(f.NodeActivity)

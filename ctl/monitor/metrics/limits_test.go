@@ -17,7 +17,7 @@ import (
 // A node that hangs gets eight scrapes, and two more from another address. They end after 30 seconds.
 func TestScrapesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		hanging := admin.NewHandlers(nil, []admin.Handler{admin.HandleQuery(admin.Activity, func(ctx context.Context, _ admin.None) (admin.NodeActivity, error) {
+		hanging := admin.NewHandlers(nil, []admin.Handler{admin.HandleQuery(admin.Activity, func(ctx context.Context, _ admin.ActivityQuery) (admin.NodeActivity, error) {
 			<-ctx.Done()
 			return admin.NodeActivity{}, ctx.Err()
 		})})

@@ -34,7 +34,7 @@ func node() admin.Node {
 		{Name: "b\"", VHost: "v", Figures: info.Figures{Known: true, MessageStats: messages, Messages: 7, MessagesReady: 7}},
 	}
 	return admin.NewHandlers(nil, []admin.Handler{
-		admin.HandleQuery(admin.Activity, func(context.Context, admin.None) (admin.NodeActivity, error) {
+		admin.HandleQuery(admin.Activity, func(context.Context, admin.ActivityQuery) (admin.NodeActivity, error) {
 			return admin.NodeActivity{
 				Events:    []admin.EventCount{{Counter: history.Counter{Name: "promotions", Reason: "failure"}, Count: 3}, {Counter: history.MessagesLost}, {Counter: history.Counter{Name: "lossy_promotions"}}, {Counter: history.Counter{Name: "mirrors_dropped", Reason: "slow"}}},
 				ClusterID: "id", ClusterName: "name", Churn: info.Messages{Counts: churn}, Masters: 2,
@@ -182,7 +182,7 @@ func TestNothingToCount(t *testing.T) {
 	for _, path := range []string{"/metrics", "/metrics/per-object", "/metrics/detailed?family=queue_metrics&family=channel_metrics"} {
 		r, w := httptest.NewRequest("GET", path, nil), httptest.NewRecorder()
 		empty := admin.NewHandlers(nil, withoutFaults(), []admin.Handler{
-			admin.HandleQuery(admin.Activity, func(context.Context, admin.None) (a admin.NodeActivity, _ error) { return a, nil }),
+			admin.HandleQuery(admin.Activity, func(context.Context, admin.ActivityQuery) (a admin.NodeActivity, _ error) { return a, nil }),
 			admin.HandleQuery(admin.Status, func(context.Context, admin.None) (s admin.NodeStatus, _ error) { return s, nil }),
 			admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (c admin.Cluster, _ error) { return c, nil }),
 			admin.HandleList(admin.ClientsOfNode, func(context.Context, admin.None) (c []admin.NodeClients, _ error) { return c, nil }),

@@ -10,13 +10,13 @@ import (
 	"warren/metadata/state"
 )
 
-// Activities returns a function that gives the activity (info.Consumer.Activity) of a consumer in a virtual host. It asks the masters of
-// the queues with a single active consumer. If a master does not answer, no consumer of its queue counts as active. complete is false if a
-// master did not answer in time.
-func (m *Masters) Activities(ctx context.Context, vhost string) (of func(info.Consumer) string, complete bool) {
+// Activities returns a function that gives the activity (info.Consumer.Activity) of a consumer of one queue or, if name is empty, of any
+// queue of a virtual host. It asks the masters of the queues with a single active consumer. If a master does not answer, no consumer of its
+// queue counts as active. complete is false if a master did not answer in time.
+func (m *Masters) Activities(ctx context.Context, vhost, name string) (of func(info.Consumer) string, complete bool) {
 	var queues []*state.Queue
 	m.metadata.View(func(s *state.State) {
-		for _, q := range s.VhostQueues(vhost) {
+		for _, q := range s.NamedQueues(vhost, name) {
 			if declare.SingleActive(q) {
 				queues = append(queues, q)
 			}
@@ -44,8 +44,8 @@ func (m *Masters) Activities(ctx context.Context, vhost string) (of func(info.Co
 // themselves.
 func (m *Masters) UnackedStats(ctx context.Context, vhost, name string) (of func(info.Consumer) *info.UnackedStats) {
 	var queues []*state.Queue
-	m.metadata.View(func(s *state.State) { queues = s.VhostQueues(vhost) })
-	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool { return q.Type == state.Stream || (name != "" && q.Name != name) })
+	m.metadata.View(func(s *state.State) { queues = s.NamedQueues(vhost, name) })
+	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool { return q.Type == state.Stream })
 	type key struct {
 		queue    string
 		consumer info.ConsumerID

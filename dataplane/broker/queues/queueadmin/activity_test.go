@@ -20,7 +20,7 @@ func TestActivities(t *testing.T) {
 		}
 		c.active = info.ConsumerID{Node: "a", Incarnation: 1, Number: 7}
 		delete(c.holds, "c")
-		of, complete := m.Activities(t.Context(), "/")
+		of, complete := m.Activities(t.Context(), "/", "")
 		if complete {
 			t.Error("complete, though a master did not answer")
 		}

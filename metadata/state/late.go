@@ -96,14 +96,25 @@ func (q *Queue) LateCopy(node string) (late LateCopy, ok bool) {
 
 // LateCopyAt returns the entry that applies to the node's copy if the copy's last stored epoch is epoch. That is the entry in LateCopies,
 // unless the copy is older than the recovery of its former entry. Its disk has then forgotten that the copy quarantined its late end, and
-// the former entry applies again.
+// the former entry applies again, together with any newer one.
 func (q *Queue) LateCopyAt(node string, epoch uint64) (late LateCopy, ok bool) {
+	late, ok = q.LateCopy(node)
 	for _, former := range q.FormerLateCopies {
 		if former.Node == node && epoch < max(former.Epoch, former.Again) {
+			if ok {
+				former.include(late)
+				former.Behind = former.Behind && late.Behind
+			}
 			return former, true
 		}
 	}
-	return q.LateCopy(node)
+	return late, ok
+}
+
+// include makes the entry stand for a later recovery, too. It takes the more cautious value of each field.
+func (l *LateCopy) include(later LateCopy) {
+	l.Again, l.Next = max(later.Epoch, later.Again), min(l.Next, later.Next)
+	l.NoPowerLoss, l.Alone = l.NoPowerLoss && later.NoPowerLoss, l.Alone || later.Alone
 }
 
 // LateMessages returns how many extra messages late copies have reported during the queue's life, less those that were published again.
@@ -162,12 +173,11 @@ func (q *Queue) recordLateCopies(c *RecoverQueue, hasHolders bool) {
 			q.LateCopies = append(q.LateCopies, late)
 			continue
 		}
-		// One entry now stands for several recoveries, so it takes the more cautious value of each field. Without FeatureRelease8 only
-		// NoPowerLoss is updated, since nodes of older versions must reach the same state from the same command.
-		earlier := &q.LateCopies[i]
-		earlier.NoPowerLoss = earlier.NoPowerLoss && c.NoPowerLoss
-		if hasHolders {
-			earlier.Again, earlier.Next, earlier.Alone = late.Epoch, min(earlier.Next, late.Next), earlier.Alone || late.Alone
+		// Without FeatureRelease8 only NoPowerLoss is updated, since nodes of older versions must reach the same state from the same command.
+		if earlier := &q.LateCopies[i]; hasHolders {
+			earlier.include(late)
+		} else {
+			earlier.NoPowerLoss = earlier.NoPowerLoss && c.NoPowerLoss
 		}
 	}
 }

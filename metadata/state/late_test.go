@@ -39,3 +39,15 @@ func TestSynchronisedCopyIsLateAgainIfItsDiskForgetsTheRecovery(t *testing.T) {
 		t.Errorf("the copy that continued the queue is late: %+v", late)
 	}
 }
+
+func TestFormerEntryOfALateCopyDoesNotHideANewerOne(t *testing.T) {
+	q := &Queue{
+		FormerLateCopies: []LateCopy{{Node: "b", Epoch: 5, Next: 80, NoPowerLoss: true, Behind: true}},
+		LateCopies:       []LateCopy{{Node: "b", Epoch: 7, Next: 50, Alone: true}},
+	}
+	for epoch, want := range map[uint64]LateCopy{2: {Node: "b", Epoch: 5, Again: 7, Next: 50, Alone: true}, 5: q.LateCopies[0]} {
+		if got, _ := q.LateCopyAt("b", epoch); got != want {
+			t.Errorf("a copy of epoch %d has %+v, want %+v", epoch, got, want)
+		}
+	}
+}

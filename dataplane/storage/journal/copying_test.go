@@ -15,16 +15,14 @@ func TestCommitWaitsForABodyThatIsStillBeingCopied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := testJournal(t, memfs.New(), 0, nil)
 		s := NewStream(func(uint64) {})
-		_, err := j.Put(s, 1, payload(1), nil, false)
+		_, reserved, copying, err := j.reserve(s, 1, payload(1), make([]byte, 2*vfs.BlockSize), 0, false, nil)
 		must.Succeed(t, err)
-		copying := &j.copying[j.gen%2]
-		copying.Add(1)
 		j.Sync()
 		synctest.Wait()
 		if s.Durable() != 0 {
 			t.Error("the batch was written before its bodies were complete")
 		}
-		copying.Done()
+		fill(reserved, copying)
 		must.Succeed(t, j.Flush())
 	})
 }

@@ -224,16 +224,27 @@ func newJournal(o Options) *Journal {
 // While the disk is full, such a record is refused with backingqueue.ErrFull.
 func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos, error) {
 	sum := record.Checksum(head, body)
+	pos, reserved, copying, err := j.reserve(s, lsn, head, body, sum, entry, make([]reservation, 0, 2))
+	if copying != nil {
+		fill(reserved, copying)
+	}
+	return pos, err
+}
+
+// reserve is the part of Put that needs the lock. If it leaves bytes to be copied, it appends them to reserved and returns the counter of
+// their batch, and the caller must call fill.
+func (j *Journal) reserve(
+	s *Stream, lsn uint64, head, body []byte, sum uint32, entry bool, reserved []reservation,
+) (_ Pos, _ []reservation, copying *sync.WaitGroup, _ error) {
+	length := len(head) + len(body)
 	j.mu.Lock()
-	err := j.checkWritable()
-	if err == nil && entry {
-		err = j.full
+	defer j.mu.Unlock()
+	if err := j.checkWritable(); err != nil {
+		return Pos{}, nil, nil, err
 	}
-	if err != nil {
-		j.mu.Unlock()
-		return Pos{}, err
+	if entry && j.full != nil {
+		return Pos{}, nil, nil, j.full
 	}
-	length, reserved := len(head)+len(body), make([]reservation, 0, 2)
 	largeEntry := entry && length >= j.o.LargeEntrySize
 	laneFull := s.lane != nil && s.lane.size > s.lane.limit
 	if largeEntry || laneFull {
@@ -251,19 +262,15 @@ func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos
 		file.wanted.Add(int64(pos.Size))
 	}
 	j.noteStreamChange(s, lsn)
-	j.unlockAndFill(reserved)
-	return pos, nil
+	if len(reserved) > 0 {
+		copying = &j.copying[j.gen%2]
+		copying.Add(1)
+	}
+	return pos, reserved, copying, nil
 }
 
-// unlockAndFill releases j.mu, and then fills reservations in the batch that is being gathered.
-func (j *Journal) unlockAndFill(reserved []reservation) {
-	if len(reserved) == 0 {
-		j.mu.Unlock()
-		return
-	}
-	copying := &j.copying[j.gen%2]
-	copying.Add(1)
-	j.mu.Unlock()
+// fill copies the bytes for which reserve has made room, and lets the committer go on.
+func fill(reserved []reservation, copying *sync.WaitGroup) {
 	for _, r := range reserved {
 		copy(r.room, r.part)
 	}

@@ -64,7 +64,7 @@ func (n *node) forgetInFlight() { n.sent, n.receiptsOwed = inFlightKinds{}, 0 }
 // requestNewSession asks n to begin a new session, because messages that it sent in this one may have been dropped.
 func (n *node) requestNewSession() {
 	n.open, n.attached = false, false
-	n.send(&protocol.Ready{Header: protocol.Header{Epoch: n.epoch}})
+	n.send(&protocol.Ready{Header: protocol.Header{Epoch: n.epoch}, Wait: n.awaited})
 }
 
 // deliverIsFull reports whether the newest Deliver to n takes no further message.

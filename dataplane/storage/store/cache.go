@@ -3,6 +3,7 @@ package store
 import (
 	"slices"
 	"sync/atomic"
+	"time"
 )
 
 // This file sizes the store's cache, which is the memory of the messages that are also on disk. It is not the kernel's page cache. The
@@ -22,7 +23,7 @@ const (
 // cacheSizer is the state from which the size of the cache and the order of eviction follow.
 type cacheSizer struct {
 	growth atomic.Int64 // bytes beyond Options.Cache
-	// period counts the calls of Usage, and so about the seconds. A queue is being read if it was read in this period or the last one.
+	// period is the second in which Usage was last called. A queue is being read if it was read in this period or the one before.
 	period atomic.Int64
 }
 
@@ -42,9 +43,11 @@ func (s *Store) noteCacheMiss(size, queueBytes int64) {
 	}
 }
 
-// ageCache begins a new period, and takes a part of the cache's growth back.
-func (s *Store) ageCache() {
-	s.sizer.period.Add(1)
+// ageCache takes a part of the cache's growth back if a new period has begun.
+func (s *Store) ageCache(now time.Time) {
+	if s.sizer.period.Swap(now.Unix()) == now.Unix() {
+		return
+	}
 	s.sizer.growth.Store(min(s.sizer.growth.Load()*(cacheDecay-1)/cacheDecay, s.largestCache()-s.o.Cache))
 }
 

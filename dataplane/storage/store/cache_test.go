@@ -2,6 +2,7 @@ package store
 
 import (
 	"testing"
+	"time"
 
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/base/must"
@@ -12,12 +13,13 @@ func TestCacheEvictsQueuesThatNobodyReadsFirst(t *testing.T) {
 		r.remove(r.q, 1, 1)
 		mirror, each := r.fillQueue(2, backingqueue.Options{Durable: true}, 10)
 		master, _ := r.fillQueue(3, backingqueue.Options{Durable: true}, 20)
+		r.s.ageCache(time.Unix(0, 0))
 		r.check(master.h, 1, 20)
-		r.s.ageCache()
+		r.s.ageCache(time.Unix(1, 0))
 		r.s.o.Cache = 24 * each
 		r.s.shrinkCache()
 		wantEqual(r, "messages in memory of the mirror and the master", [2]int{mirror.inRAM, master.inRAM}, [2]int{1, 20})
-		r.s.ageCache()
+		r.s.ageCache(time.Unix(2, 0))
 		r.s.o.Cache = 16 * each
 		r.s.shrinkCache()
 		wantEqual(r, "the same once the master is idle", [2]int{mirror.inRAM, master.inRAM}, [2]int{1, 13})
@@ -43,9 +45,14 @@ func TestCacheGrowsOnlyWhileItCouldHoldWhatIsRead(t *testing.T) {
 			r.s.shrinkCache()
 			r.check(q.h, 1, c.messages)
 			wantEqual(r, name+": the cache after the reads", r.s.cacheLimit(), c.want)
-			for range 100 {
-				_, err := r.s.Usage()
-				must.Succeed(r.t, err)
+			_, err := r.s.Usage()
+			must.Succeed(r.t, err)
+			aged := r.s.cacheLimit()
+			wantEqual(r, name+": Usage takes growth back", aged < c.want, c.want > cache)
+			r.s.ageCache(time.Unix(r.s.sizer.period.Load(), 0))
+			wantEqual(r, name+": the cache within the same second", r.s.cacheLimit(), aged)
+			for second := range int64(100) {
+				r.s.ageCache(time.Unix(second, 0))
 			}
 			wantEqual(r, name+": the cache of the idle store", r.s.cacheLimit(), cache)
 		})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/segment"
@@ -251,7 +252,7 @@ func (s *Store) Usage() (Usage, error) {
 	if s.space.nearAlarm.Load() || s.workLeftUndone.Load() {
 		s.signal(s.wakeJanitor)
 	}
-	s.ageCache()
+	s.ageCache(time.Now())
 	// The pager may have found no disk space, and neither waiting publishers nor an idle node cause a commit that would wake it.
 	if s.hasTooMuchInMemory() {
 		s.signal(s.wakePager)

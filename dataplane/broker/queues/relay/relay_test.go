@@ -108,9 +108,11 @@ func TestQueueMessages(t *testing.T) {
 	a.expect(t, "master 7: *protocol.Hello from a")
 	a.ToProxy(a.Self, 7, m)
 	a.expect(t, "proxy 7: *protocol.Hello from a")
+	a.ToMaster(b.Self, 8, &protocol.CloseOrigin{}, true) // the next message takes this one along
 	if room := a.ToMaster(b.Self, 8, m, false); room <= 0 || room == math.MaxInt64 {
 		t.Errorf("room for %d bytes on a link", room)
 	}
+	b.expect(t, "master 8: *protocol.CloseOrigin from a")
 	b.expect(t, "master 8: *protocol.Hello from a")
 	a.ToProxy(b.Self, 9, m)
 	b.expect(t, "proxy 9: *protocol.Hello from a")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/ctl/admin/history"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/cluster/removals"
@@ -195,14 +196,14 @@ func (a deletedAdmin) undelete(ctx context.Context, c admin.DeletedSelector) (in
 
 // recordUndeletion writes an undeletion to the log and the history.
 func (a deletedAdmin) recordUndeletion(ctx context.Context, c admin.DeletedSelector, u info.Undeletion) {
-	messages, what, queue := "an unknown number of", fmt.Sprintf("virtual host '%s'", c.VHost), ""
+	messages, what, queue := "an unknown number of messages", fmt.Sprintf("virtual host '%s'", c.VHost), ""
 	if u.Messages != nil {
-		messages = fmt.Sprint(*u.Messages)
+		messages = history.CountMessages(int(*u.Messages))
 	}
 	if c.Queue != "" {
 		what, queue = fmt.Sprintf("queue '%s'", c.Queue), u.Name
 	}
-	text := fmt.Sprintf("%s was undeleted with %s messages by %s", what, messages, senderOf(ctx))
+	text := fmt.Sprintf("%s was undeleted with %s by %s", what, messages, senderOf(ctx))
 	if u.Renamed {
 		text += fmt.Sprintf(", as '%s'", u.Name)
 	}

@@ -159,11 +159,13 @@ func (s scene) phoneMenuStaysOpen() {
 func (s scene) historyTellsUndeletion() {
 	s.put("vhosts/twice", "{}")
 	s.put("queues/twice/kept", `{"durable":true}`)
+	mustAPI(s.t, s.c, "POST", "exchanges/twice/amq.default/publish",
+		`{"routing_key":"kept","payload":"","payload_encoding":"string","properties":{"delivery_mode":2}}`)
 	mustAPI(s.t, s.c, "DELETE", "vhosts/twice", "")
 	mustAPI(s.t, s.c, "POST", "deleted/vhosts/twice", "{}")
 	mustAPI(s.t, s.c, "DELETE", "vhosts/twice", "")
 	s.open("history")
-	s.wait("each step has a line", `/^[^|]*was deleted\.\|[^|]*was undeleted[^|]*\|[^|]*was deleted\.$/.test(
+	s.wait("each step has a line", `/^[^|]*was deleted\.\|[^|]*was undeleted with 1 message by[^|]*\|[^|]*was deleted\.$/.test(
 		[...document.querySelectorAll('.events summary')].map((e) => e.textContent).filter((text) => text.includes("'twice'")).join('|'))`)
 	s.fits("history")
 }

@@ -106,6 +106,9 @@ func (e Event) concernsQueuesOf(vhost string) bool {
 	return e.VHost == vhost && !strings.HasSuffix(e.Text, "; 0 queues are concerned")
 }
 
+// CountMessages words a number of messages for the text of an event.
+func CountMessages(n int) string { return pluralise(n, "message", "messages") }
+
 func pluralise(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one

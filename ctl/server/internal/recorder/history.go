@@ -102,8 +102,8 @@ func (r *Recorder) followEvents() {
 			e.Text = fmt.Sprintf("queue '%s' lacks messages that were possibly confirmed (%d); %s has quarantined them", e.Queue, about["messages"], e.Node)
 		case "queue.messages.lost":
 			e.Kind, e.VHost, e.Queue = history.Loss, about["vhost"].(string), about["name"].(string)
-			e.Text = fmt.Sprintf("queue '%s' lost %d messages", e.Queue, about["messages"])
 			lost := about["messages"].(int64)
+			e.Text = fmt.Sprintf("queue '%s' lost %s", e.Queue, history.CountMessages(int(lost)))
 			if lost < 0 {
 				e.Text = fmt.Sprintf("queue '%s' lost an unknown number of messages", e.Queue)
 				known, _ := about["at_least"].(int64)

@@ -30,7 +30,7 @@ func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
 var consoleScreens = []string{
 	"", "copies", "copies?without=rabbit2%40localhost", "copies?without=rabbit2%40localhost&planned=true", "synchronisations", "history", "history?span=600&kind=policy",
 	"nodes", "nodes/rabbit2%40localhost", "queues", "queues?sort=messages&down=true", "queues?name=mail", "queues?name=none", "queues?vhost=empty", "queues/%2F/orders", "queues/%2F/audit.log",
-	"queues/%2F/refunds.dead?tab=messages", "queues/%2F/orders?tab=history", "queues/%2F/orders?tab=consumers", "queues/%2F/orders?tab=bindings", "queues/%2F/invoices?tab=messages", "queues/%2F/orders?tab=about", "exchanges", "exchanges/%2F/shop.events",
+	"queues/%2F/refunds.dead?tab=messages", "queues/%2F/orders?tab=history", "queues/%2F/orders?tab=consumers", "queues/%2F/orders?tab=bindings", "queues/%2F/invoices?tab=messages", "queues/%2F/orders?tab=about", "queues/%2F/orders?tab=removed", "exchanges", "exchanges/%2F/shop.events",
 	"exchanges/%2F/amq.default", "connections", "channels", "policies", "vhosts", "vhosts/%2F", "shovels", "federation", "users", "users/guest", "feature-flags", "definitions", "deleted", "adoption",
 }
 

@@ -219,7 +219,9 @@ func (s scene) formsShowTheirEffects() {
 	s.put("exchanges/%2F/dead", `{"type":"fanout"}`)
 	mustAPI(s.t, s.c, "POST", "bindings/%2F/e/dead/q/graves", `{}`)
 	s.put("queues/%2F/mortal", `{"durable":true,"arguments":{"x-dead-letter-exchange":"dead"}}`)
-	s.put("parameters/federation-upstream/%2F/far", `{"value":{"uri":"amqp://"}}`)
+	s.put("parameters/federation-upstream/%2F/far", `{"value":{"uri":"amqp://guest:guest@`+s.c.Address(2)+`/none"}}`)
+	s.put("exchanges/%2F/federated", `{"type":"fanout"}`)
+	s.put("policies/%2F/federate", `{"pattern":"^federated$","definition":{"federation-upstream":"far"}}`)
 	s.put("users/ada", `{"password":"secret","tags":"monitoring"}`)
 	s.put("permissions/%2F/ada", `{"configure":".*","write":".*","read":".*"}`)
 	_, before := harness.HTTPAPI(s.t, s.c, 1, "GET", "definitions", "")
@@ -232,6 +234,7 @@ func (s scene) formsShowTheirEffects() {
 		{"users/guest", "/", "Remove", "you lose access", 1},
 		{"users/guest", "", "Delete", "you lose access", 1},
 		{"users/ada", "", "Delete", "user 'ada'", 0},
+		{"federation", "far", "Remove", "exchange 'federated'", 2},
 		{"policies", "mirrored", "Remove", "less safe", 1},
 		{"queues/%2F/graves", "", "Delete", "4 messages", 2},
 	} {

@@ -165,6 +165,15 @@ func (s scene) removedMessagesAreFoundAndReplayed() {
 	s.sees("Replay the 1 chosen message?", "1 message would be replayed")
 	s.submit("Replay")
 	harness.Holds(s.t, s.c, "m.jobs", 1)
+
+	s.put("permissions/%2F/guest", `{"configure":".*","write":"","read":".*"}`)
+	defer s.put("permissions/%2F/guest", `{"configure":".*","write":".*","read":".*"}`)
+	s.open("queues/%2F/second.try?tab=removed")
+	s.click("Purge")
+	s.submit("Purge")
+	s.sees("A user who may write to amq.default can undo this", "purged 3")
+	s.lacks("Undo the purge")
+	s.lacks("Replay")
 }
 
 func (s scene) bodyHasARawView() {

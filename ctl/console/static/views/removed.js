@@ -49,6 +49,9 @@ class Removals extends Browsing {
   }
 }
 
+/** A replay publishes to the default exchange. @param {any} view */
+const mayReplay = (view) => view.data.may.publish;
+
 /** @type {(view: any) => Removals} */
 const removalsOf = (view) => (view.removals ??= new Removals(view, view.data.at));
 
@@ -81,11 +84,11 @@ export function removedOf(view, q) {
     inside(h('div', { class: 'stack' },
       progress(removals), scopeForm(scope), searchForm(removals), removals.failure && notice('warn', removals.failure),
       caveatsOf(matches?.continue ? found?.caveats : matches?.caveats ?? found?.caveats), found && byCause(matches), moreAsText(removals),
-      messages.length > 0 && h('div', { class: 'actions', key: 'verbs' },
+      messages.length > 0 && mayReplay(view) && h('div', { class: 'actions', key: 'verbs' },
         h('span', { class: 'second small' }, chosen.size > 0 ? `${count(chosen.size)} chosen:` : narrowed ? 'All that match:' : 'All of them:'),
         button('Replay', () => askToReplay(removals, `Replay ${meant}?`, scope), '', { disabled: busy }),
         chosen.size > 0 && button('Choose none', () => { chosen.clear(); view.paint(); }, 'plain')),
-      messageList(removals, q.vhost, true),
+      messageList(removals, q.vhost, mayReplay(view)),
       found && messages.length === 0 && none())));
 }
 
@@ -168,8 +171,9 @@ function purgeNotice(view, { messages, kept, hadTransient }) {
     h('p', {}, `${plural('message', messages)} removed from ${placed(name, vhost)}.`,
       !kept && messages > 0 && ' None of them is kept, so this cannot be undone.',
       kept?.partly && ' Only a part of them is kept, because the disks are near their alarm.',
+      kept && !mayReplay(view) && ' A user who may write to amq.default can undo this.',
       kept && hadTransient && ' The transient ones cannot be brought back.'),
     h('div', { class: 'actions' },
-      kept && [button('Undo the purge', undo), show],
+      kept && [mayReplay(view) && button('Undo the purge', undo), show],
       button('Close', close, 'plain'))));
 }

@@ -154,6 +154,7 @@ func (n *night) morning(b *browser) {
 	b.wait("an incident opens into its events", `[...document.querySelectorAll('.events details')].some((d) =>
 		d.textContent.includes('died') && (d.open = true) && d.innerText.includes("Queue 'alone' is down"))`)
 	if dir := os.Getenv("PICTURES"); dir != "" {
+		b.look("light", 1280)
 		b.open("nodes")
 		b.open("history")
 		b.still()

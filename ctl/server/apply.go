@@ -98,6 +98,7 @@ func (a applyAdmin) readRequest(ctx context.Context, r admin.ApplyRequest) (file
 	return file, reconcile.Options{Owner: r.Owner, Prune: r.Prune, Check: check.Options{
 		Node: sessions.DeclareNode(), Hash: configured.Hasher(a.cfg.Config), Defaults: configured.Defaults(a.cfg.Config),
 		KeepProtected: rights.FromContext(ctx) != nil, MapNodes: r.File.MapNodes, VHost: r.File.VHost, Memory: memory, Interrupted: ctx.Err,
+		RefuseLoops: true,
 	}}, nil
 }
 

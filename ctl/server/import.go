@@ -47,7 +47,7 @@ func (a definitionAdmin) applyDefinitions(ctx context.Context, f admin.Definitio
 		return admin.ImportReport{}, admin.Errorf(admin.CodeBadJSON, "%v", err)
 	}
 	r, err := a.applyAndAwaitNodes(ctx, all, f.DryRun, check.Options{
-		MapNodes: f.MapNodes, SkipRefused: f.SkipUnsupported, VHost: f.VHost, Memory: memory, Interrupted: ctx.Err,
+		MapNodes: f.MapNodes, SkipRefused: f.SkipUnsupported, VHost: f.VHost, Memory: memory, Interrupted: ctx.Err, RefuseLoops: true,
 	})
 	if err == nil && f.DryRun && f.WithChanges {
 		var now *state.State

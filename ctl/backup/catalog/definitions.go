@@ -106,6 +106,9 @@ func (c *converter) importAll(all []admin.Definition) {
 		if line.Outcome == admin.ImportRefused {
 			c.lost = append(c.lost, fmt.Sprintf("%s cannot be read: %s", line.Subject, line.Reason))
 		}
+		if line.Reason == check.LoopReason {
+			c.lost = append(c.lost, fmt.Sprintf("%s is left out: %s; %s", line.Subject, line.Reason, line.Remedy))
+		}
 	}
 	if err := c.do(r.Commands...); err != nil {
 		c.lost = append(c.lost, err.Error())

@@ -33,6 +33,9 @@ type Options struct {
 	// Adopted means that the entries come from a RabbitMQ cluster that is being adopted. Its shovels do not run until the switch, and its
 	// users lose any limits that the entries do not list.
 	Adopted bool
+	// RefuseLoops refuses a shovel that leads into its own source, as for an operator's own request. Without it, such a shovel is left out,
+	// so that a node's start, an adoption or a restore goes on. SingleObjects implies it.
+	RefuseLoops bool
 	// KeepProtected refuses changes to users with the tag protected, as the HTTP API must.
 	KeepProtected bool
 	// WithoutMetadata means that the cluster's metadata are not known yet, so only faults that do not depend on them are refused.

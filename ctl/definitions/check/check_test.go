@@ -181,7 +181,12 @@ func TestOnlyAStoredShovelMayLoop(t *testing.T) {
 	const value = `{"dest-queue":"q","dest-uri":"amqp://","src-queue":"q","src-uri":"amqp://"}`
 	const text = `{"parameters":[{"vhost":"/","name":"round","component":"shovel","value":` + value + `}]}`
 	s := cluster(t)
-	if r := file(t, s, text, Options{}); r.Report.Refused != 1 || !strings.Contains(r.Fault.Error(), "back into it") {
+	atStart := file(t, s, text, Options{})
+	if lines := printed(&atStart.Report); atStart.Report.Refused > 0 || atStart.Fault != nil || len(atStart.Commands) > 0 ||
+		len(lines) != 1 || !strings.Contains(lines[0], LoopReason) || !strings.Contains(lines[0], "src-delete-after") {
+		t.Errorf("a start must leave the shovel out and go on, but has %d commands and the report %q", len(atStart.Commands), lines)
+	}
+	if r := file(t, s, text, Options{RefuseLoops: true}); r.Report.Refused != 1 || !strings.Contains(r.Fault.Error(), "back into it") {
 		t.Errorf("a new loop: %v", printed(&r.Report))
 	}
 	apply(t, s, &state.SetParameter{Vhost: "/", Component: "shovel", Name: "round", Value: value})

@@ -92,7 +92,7 @@ func (c *checker) parameter(d admin.Definition) error {
 	was, exists := c.s.Parameter(p.VHost, p.Component, p.Name)
 	if !c.o.WithoutMetadata && (!exists || was.Value != set.Value) { // a file may repeat what is stored, as load_definitions does at each start
 		if err := parameter.CheckNoLoop(p.Component, p.Name, set.Value); err != nil {
-			return err
+			return c.refuseOrLeaveOutLoop(subject(d), err)
 		}
 	}
 	if err := c.createOrUpdate(set, subject(d), exists, differenceIf(exists && was.Value != set.Value, "value")); err != nil {
@@ -104,6 +104,18 @@ func (c *checker) parameter(d admin.Definition) error {
 	if p.Component == "shovel" && !exists && !c.o.SingleObjects && !c.o.Adopted {
 		c.noteChange(subject(d), "it begins to run in this cluster, too", "clear it where it should not run")
 	}
+	return nil
+}
+
+// LoopReason is the reason in the report's line for a shovel that is left out because it leads into its own source.
+const LoopReason = "it leads from its source back into it, and would move the same messages for ever"
+
+// refuseOrLeaveOutLoop returns the refusal of a shovel that leads into its own source, or reports the shovel as left out.
+func (c *checker) refuseOrLeaveOutLoop(subject string, refusal error) error {
+	if c.o.RefuseLoops || c.o.SingleObjects {
+		return refusal
+	}
+	c.noteIgnored(subject, LoopReason, "define it with another destination, or with src-delete-after")
 	return nil
 }
 

@@ -145,8 +145,11 @@ func (c *checker) queue(d admin.Definition) error {
 		return nil
 	}
 	if was, exists := c.s.Queue(q.VHost, q.Name); exists {
-		c.noteExisting(o, declare.SameQueue(was, declaration, state.Owner{}))
-		return c.protectQueue(q)
+		difference := declare.SameQueue(was, declaration, state.Owner{})
+		if difference != nil || !q.Protected || was.Protected { // otherwise protectQueue counts the queue
+			c.noteExisting(o, difference)
+		}
+		return c.protectQueue(o, q, true)
 	}
 	if !c.o.SingleObjects && state.IsHoldingQueue(q.Name) {
 		c.leaveOut(o, errors.New("its name is reserved for the queue of a delayed or history exchange"),
@@ -173,15 +176,25 @@ func (c *checker) queue(d admin.Definition) error {
 	if err != nil {
 		return c.noteIfRefused(o, err)
 	}
-	return c.protectQueue(q)
+	return c.protectQueue(o, q, false)
 }
 
-// protectQueue gives a queue the protection that its entry has. An import never ends a protection.
-func (c *checker) protectQueue(q QueueJSON) error {
-	if was, exists := c.s.Queue(q.VHost, q.Name); !q.Protected || !exists || was.Protected {
+// protectQueue gives a queue the protection that its entry has. An import never ends a protection. existed means that the queue is older
+// than the import.
+func (c *checker) protectQueue(o object, q QueueJSON, existed bool) error {
+	was, exists := c.s.Queue(q.VHost, q.Name)
+	if !q.Protected || !exists || was.Protected {
 		return nil
 	}
-	return c.applyCommand(&state.Protect{Vhost: q.VHost, Queue: q.Name, On: true}, true)
+	if was.AutoDelete || was.Exclusive {
+		c.noteIgnored(o.String(), "it deletes itself, so it is not protected from deletion", "remove the key protected_from_deletion")
+		return nil
+	}
+	err := c.applyCommand(&state.Protect{Vhost: q.VHost, Queue: q.Name, On: true}, true)
+	if err == nil && existed {
+		c.noteChange(o.String(), "it exists, and gets the imported protection from deletion", "")
+	}
+	return err
 }
 
 // binding checks a binding's entry and creates it. A binding is skipped if either end is missing or was left out.

@@ -71,3 +71,13 @@ func TestObjectsWithoutTheirNamesAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestProtectionOfAnExistingQueueIsAChangeOrANote(t *testing.T) {
+	s := cluster(t)
+	apply(t, s, &state.DeclareQueue{Vhost: "/", Name: "brief", Durable: true, AutoDelete: true, Node: "a"})
+	r := file(t, s, `{"queues":[{"vhost":"/","name":"there","protected_from_deletion":true},
+		{"vhost":"/","name":"brief","auto_delete":true,"protected_from_deletion":true}]}`, Options{})
+	if got := r.Report; len(r.Commands) != 1 || got.Changed != 1 || got.Ignored != 1 || got.Unchanged != 0 || got.Refused != 0 {
+		t.Errorf("%d commands, and the report %+v", len(r.Commands), got)
+	}
+}

@@ -56,6 +56,17 @@ func TestWhatIfChangesNothing(t *testing.T) {
 		}
 	}
 
+	c.Ctl(1, "set_permissions", "guest", "^$", "^$", ".*")
+	for path, missing := range map[string]string{
+		"queues/%2F/work": "configure access to queue", "exchanges/%2F/news": "configure access to exchange",
+		"bindings/%2F/e/amq.fanout/q/graves/~": "write access to queue",
+	} {
+		_, text := harness.HTTPAPI(t, c, 1, "POST", "what-if/change", fmt.Sprintf(`{"method":"DELETE","path":%q}`, path))
+		if !strings.Contains(text, `{"effects":[],"refusal":"`+missing) {
+			t.Errorf("DELETE %s without the permission: %s", path, text)
+		}
+	}
+
 	harness.HTTPAPI(t, c, 1, "POST", "users/guest/change", `{"tags":"management"}`)
 	if status, text := harness.HTTPAPI(t, c, 1, "POST", "what-if/change", `{"method":"DELETE","path":"users/ada"}`); status != 401 {
 		t.Errorf("a user who may not delete users gets %d %s", status, text)

@@ -1,8 +1,10 @@
 package management
 
 import (
+	"cmp"
 	"slices"
 
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/door"
 )
@@ -57,6 +59,15 @@ func (r *request) permissionsFor(kind string) map[string]bool {
 // connection, which would check that itself.
 func (r *request) checkQueuePermission(permission, queue string) error {
 	return r.checkPermission(door.KindQueue, permission, queue)
+}
+
+// checkBindingPermissions checks the user's permissions for both ends of a binding.
+func (r *request) checkBindingPermissions(b info.Binding) error {
+	kind := door.KindQueue
+	if b.DestinationKind == "exchange" {
+		kind = door.KindExchange
+	}
+	return cmp.Or(r.checkPermission(kind, rights.Write, b.Destination), r.checkPermission(door.KindExchange, rights.Read, b.Source))
 }
 
 // checkPermission checks the user's permission for a queue or an exchange in the path's virtual host.

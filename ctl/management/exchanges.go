@@ -8,6 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/amqpclient"
@@ -145,7 +146,8 @@ func (r *request) deleteExchange() (any, error) {
 	}
 	name := amqpExchangeName(r.path["name"])
 	cmd := &state.DeleteExchange{Vhost: r.path["vhost"], Name: name, IfUnused: ifUnused}
-	return done, r.remove("delete_exchange", cmd, func(ch *amqpclient.Channel) error {
+	denial := r.checkPermission(door.KindExchange, rights.Configure, name)
+	return done, r.remove("delete_exchange", cmd, denial, func(ch *amqpclient.Channel) error {
 		return ch.ExchangeDelete(door.ExchangeDelete{Name: name, IfUnused: ifUnused})
 	})
 }
@@ -345,7 +347,7 @@ func (r *request) unbind() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.remove("unbind", &state.Unbind{Binding: stored}, func(ch *amqpclient.Channel) error {
+	return done, r.remove("unbind", &state.Unbind{Binding: stored}, r.checkBindingPermissions(b), func(ch *amqpclient.Channel) error {
 		if b.DestinationKind == "exchange" {
 			return ch.ExchangeUnbind(bound)
 		}

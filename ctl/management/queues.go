@@ -10,6 +10,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
@@ -370,7 +371,8 @@ func (r *request) deleteQueue() (any, error) {
 		return nil, err
 	}
 	cmd := &state.DeleteQueue{Vhost: r.path["vhost"], Name: r.path["name"]}
-	return done, r.remove("delete_queue", cmd, func(ch *amqpclient.Channel) error {
+	denial := r.checkQueuePermission(rights.Configure, cmd.Name)
+	return done, r.remove("delete_queue", cmd, denial, func(ch *amqpclient.Channel) error {
 		return ch.QueueDelete(door.QueueDelete{Name: r.path["name"], IfUnused: ifUnused, IfEmpty: ifEmpty})
 	})
 }

@@ -70,10 +70,14 @@ func encodeWarnings(effects []info.Effect) string {
 	return strings.Join(lines, "%0A")
 }
 
-// remove is change for an operation that deletes an object, as cmd would.
-func (r *request) remove(name string, cmd state.Command, f func(*amqpclient.Channel) error) error {
-	if !r.principal.MayEnter(r.path["vhost"]) {
-		return r.change(name, f) // which refuses the user
+// remove is change for an operation that deletes an object, as cmd would. denial is the refusal for a permission that the user lacks, or
+// nil. Such a user learns nothing about the effects.
+func (r *request) remove(name string, cmd state.Command, denial error, f func(*amqpclient.Channel) error) error {
+	if denial == nil {
+		return r.api.node.CarryOut(r.Context(), cmd, func() error { return r.change(name, f) })
 	}
-	return r.api.node.CarryOut(r.Context(), cmd, func() error { return r.change(name, f) })
+	if review, _ := admin.ReviewOf(r.Context()); review.DryRun {
+		return denial
+	}
+	return r.change(name, f) // which refuses the user in the words of AMQP, and logs the attempt
 }

@@ -55,7 +55,11 @@ func (r *request) tryChange() (any, error) {
 	case faultOf(err).status >= http.StatusInternalServerError:
 		return nil, err
 	}
-	return triedChange{Effects: review.Effects, Refusal: faultOf(err).reason}, nil
+	refused := faultOf(err)
+	if detail, named := refused.more["detail"].(string); named {
+		return triedChange{Effects: review.Effects, Refusal: detail}, nil // it names the missing permission
+	}
+	return triedChange{Effects: review.Effects, Refusal: refused.reason}, nil
 }
 
 // describedRequest returns the request that the keys "method", "path" and "body" of r's body describe.

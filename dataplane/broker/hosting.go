@@ -284,7 +284,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	}
 	server.Clock, server.Admit, server.QueueTimeout = n.detector, inc.cutoverGate.Admit, inc.sessions.ConsumerTimeout
 	server.OnMissedHeartbeats = func(vhost, client string, silence time.Duration) {
-		n.Events.Publish("connection.heartbeats.missed", "node", n.cfg.Node, "vhost", vhost, "client", client, "silence", clock.Words(silence))
+		n.Events.Publish("connection.heartbeats.missed", "node", n.cfg.Node, "vhost", vhost, "client", client, "silence", silence.String())
 	}
 	server.Sockets = &n.Traffic.Sockets
 	server.AwaitAwake = inc.stall.await

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"fmt"
+	"regexp"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -16,6 +18,9 @@ func TestSilentClientIsAnEvent(t *testing.T) {
 		go n[0].Events.Watch(t.Context(), func(e events.Event) error {
 			if e.Name == "connection.heartbeats.missed" {
 				got.Add(1)
+				if text := fmt.Sprint(e); !regexp.MustCompile(`silence.*\ds\b`).MatchString(text) {
+					t.Errorf("programs read the silence in the form 20s, but the event is %s", text)
+				}
 			}
 			return nil
 		})

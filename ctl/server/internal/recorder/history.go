@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/broker/cluster/events"
 	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/door"
+	"warren/metadata/base/clock"
 	"warren/metadata/state"
 )
 
@@ -95,8 +96,9 @@ func (r *Recorder) followEvents() {
 				return nil
 			}
 			silentClientNoted[e.VHost] = now
+			silence, _ := time.ParseDuration(about["silence"].(string)) // the node has written it with Duration.String
 			e.Text = fmt.Sprintf("client '%s' missed its heartbeats for %s, and %s closed its connection; %s",
-				about["client"], about["silence"], e.Node, door.MissedHeartbeatsRemedy)
+				about["client"], clock.Words(silence), e.Node, door.MissedHeartbeatsRemedy)
 		case "queue.messages.doubted":
 			e.Kind, e.VHost, e.Queue = history.MessagesInDoubt, about["vhost"].(string), about["name"].(string)
 			e.Text = fmt.Sprintf("queue '%s' lacks messages that were possibly confirmed (%d); %s has quarantined them", e.Queue, about["messages"], e.Node)

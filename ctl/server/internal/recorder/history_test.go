@@ -56,7 +56,7 @@ func TestHistoryNamesOneSilentClientAMinute(t *testing.T) {
 			time.Sleep(silentClientsPause / 2)
 		}
 		got := r.past.Events.Read(history.Query{Kinds: []history.Kind{history.Heartbeats}, Everywhere: true, Limit: 10})
-		if len(got) != 2 || !strings.HasPrefix(got[0].Text, "client 'third' missed its heartbeats for 3m0s") {
+		if len(got) != 2 || !strings.HasPrefix(got[0].Text, "client 'third' missed its heartbeats for 3 min") {
 			t.Errorf("the history has %+v, want the third client and the first", got)
 		}
 	})

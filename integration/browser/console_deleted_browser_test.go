@@ -24,6 +24,7 @@ func TestConsoleSaysWhenADeletionEnds(t *testing.T) {
 	s.clickInRow("idle", "Undelete")
 	s.submit("Undelete")
 	s.sees("idle is back", " 1 h")
+	s.wait("no duration has the form 1h0m0s", `!/\d[hm]\d+[ms]/.test(document.body.innerText)`)
 
 	s.lists("main tbody td.number", "3", "1")
 	var disk syscall.Statfs_t
@@ -83,7 +84,12 @@ func (s scene) deletionsAreUndone() {
 
 	s.open("vhosts") // the list of deletions may still show the first one, until its next refresh
 	mustAPI(s.t, s.c, "DELETE", "vhosts/doomed", "")
+	s.put("vhosts/doomed", "{}")
 	s.open("deleted")
+	s.clickInRow("doomed", "Undelete")
+	s.sees("A virtual host of this name exists again")
+	s.lacks("list_deleted")
+	s.click("Cancel")
 	s.clickInRow("doomed", "Destroy")
 	s.run(`document.querySelector('dialog [type=submit]').click()`)
 	s.sees("doomed is destroyed")

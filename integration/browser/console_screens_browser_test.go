@@ -32,6 +32,7 @@ func TestConsoleUndoPlanAndGroups(t *testing.T) {
 		{"UndoByKeyboard", scene.purgeIsUndoneByKeyboard}, {"Removed", scene.removedMessagesAreFoundAndReplayed}, {"RawBody", scene.bodyHasARawView},
 		{"Groups", scene.groupsNameTheirHolder}, {"Effects", scene.formsShowTheirEffects}, {"Import", scene.importShowsItsDifferences},
 		{"Overruled", scene.settingsSayWhichApplies}, {"UndoNotes", scene.deletionsSayWhatReturns}, {"Hints", scene.formsHintAtMistakes},
+		{"OlderNode", scene.olderNodeHidesNothing},
 		{"NodeKilled", scene.newScreensOutliveANode},
 	} {
 		t.Run(part.name, func(t *testing.T) {

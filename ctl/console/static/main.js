@@ -1,5 +1,6 @@
 // The frame of the page: who is signed in, where one can go, and the screen of the present address.
 
+import { vhostNames as vhosts } from './lib/access.js';
 import * as api from './lib/api.js';
 import { chosen, forgetChoices, override, remember } from './lib/choices.js';
 import { draw, h } from './lib/dom.js';
@@ -29,7 +30,6 @@ const tokenRefusals = {
 };
 
 const freshnessSeconds = 2;
-const vhosts = 'vhosts?columns=name';
 
 class App extends HTMLElement {
   // What stands beside the names of the screens, and below them.

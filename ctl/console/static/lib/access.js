@@ -2,6 +2,7 @@
 
 import { chosen } from './choices.js';
 import { plural } from './format.js';
+import { answerTo } from './live.js';
 import { empty, notice } from './parts.js';
 
 /** @typedef {{listed: string[], unlisted: string[], configurable: string[]}} Access the names of virtual hosts, as the API gives them */
@@ -14,6 +15,23 @@ export const access = ['access', accessSeconds];
 
 /** What the page of a queue or an exchange asks for: whether the user may configure, write and read it. @param {string} at its path */
 export const permissionsFor = (at) => ['access/' + at, accessSeconds];
+
+/** The page's frame asks for these names. */
+export const vhostNames = 'vhosts?columns=name';
+
+/**
+ * The last answer to a path. A node before 0.9 does not tell permissions. Nothing is hidden then, and the node refuses what is not permitted.
+ * @param {string} path
+ */
+export function answerOrAssumption(path) {
+  const got = answerTo(path);
+  if (got?.status !== 404 || path.split('/')[0] !== 'access') return got;
+  if (path !== 'access') return { status: 200, answer: { configure: true, write: true, read: true, publish: true } };
+  const vhosts = answerTo(vhostNames);
+  if (vhosts?.status !== 200) return vhosts;
+  const names = vhosts.answer.map((/** @type {{name: string}} */ vhost) => vhost.name);
+  return { status: 200, answer: { listed: names, unlisted: [], configurable: names } };
+}
 
 /** The hidden virtual hosts that the sidebar's choice includes. @param {Access} seen */
 const hiddenOf = (seen) => seen.unlisted.filter((name) => !chosen('vhost') || name === chosen('vhost'));

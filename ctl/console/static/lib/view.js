@@ -1,9 +1,10 @@
 // What all screens have in common: an address, data that are kept up to date, and a picture of them.
 
+import { answerOrAssumption } from './access.js';
 import * as api from './api.js';
 import { tell } from './dialog.js';
 import { draw } from './dom.js';
-import { answerTo, follow, leave, renew } from './live.js';
+import { follow, leave, renew } from './live.js';
 import { empty, head, link, notice, panel, waiting } from './parts.js';
 
 // What the page's frame asks for. A screen that needs some of it asks for the same path, which costs nothing.
@@ -94,7 +95,7 @@ export class View extends HTMLElement {
   // hear draws the answers once all are there.
   #hear(fresh, complete) {
     if (!complete && !this.#names.some(([, path]) => fresh.has(path))) return;
-    const all = this.#names.map(([name, path]) => [name, answerTo(path)]);
+    const all = this.#names.map(([name, path]) => [name, answerOrAssumption(path)]);
     if (!all.every(([, got]) => got)) return;
     const bad = all.find(([, got]) => got.status >= 400)?.[1];
     this.failure = bad ? api.refused(bad.status, bad.answer) : null;

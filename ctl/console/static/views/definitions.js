@@ -7,6 +7,7 @@ import { h } from '../lib/dom.js';
 import { download } from '../lib/download.js';
 import { bytes, count, plural } from '../lib/format.js';
 import { button, command, head, inside, notice, panel } from '../lib/parts.js';
+import { inWords } from '../lib/refusals.js';
 import { View } from '../lib/view.js';
 import { differences } from './differences.js';
 
@@ -52,7 +53,7 @@ class Definitions extends View {
       this.paint();
       report = await api.post('definitions?dry_run=true&changes=true&skip_unsupported=true', chosen.bytes); // skipping shows the rest beside a refusal
     } catch (error) {
-      chosen = { name: file.name, error: error.message === 'failed_to_parse_json' ? `${file.name} is not JSON.` : error.message };
+      chosen = { name: file.name, error: error.message === inWords('failed_to_parse_json') ? `${file.name} is not JSON.` : error.message };
     }
     if (choice !== this.choice) return; // another file has been chosen meanwhile
     [this.file, this.report] = [chosen, report];
@@ -87,10 +88,15 @@ const shown = 200;
 // outcome is the report of a dry run: what is refused or lost stands before the differences.
 function outcome(r, clusterName) {
   const { changes = [], omitted_changes: omitted = 0 } = r;
-  const added = changes.filter((c) => c.action === 'add').length;
-  const numbers = [[added + omitted, 'to add'], [changes.length - added, 'to change'], [r.unchanged, 'there already'], [r.ignored, 'ignored'], [r.refused, 'refused']];
   // A line without a cure only says that an object is overwritten, which the differences show in detail.
-  const lines = r.lines.filter((l) => l.outcome !== 'changed' || l.cure);
+  const overwritten = r.lines.filter((l) => l.outcome === 'changed' && !l.cure).length;
+  const unlisted = changes.length === 0 && r.created + overwritten > 0; // a node before 0.9 sends no differences
+  const lines = r.lines.filter((l) => unlisted || l.outcome !== 'changed' || l.cure);
+  const added = changes.filter((c) => c.action === 'add').length;
+  // The node omits additions first, so it has omitted nothing else as long as it lists one.
+  const differing = unlisted ? [[r.created, 'to add'], [overwritten, 'to change']]
+    : [[added && added + omitted, 'to add'], [changes.length - added, 'to change'], [added ? 0 : omitted, 'more to add or change']];
+  const numbers = [...differing, [r.unchanged, 'there already'], [r.ignored, 'ignored'], [r.refused, 'refused']];
   // The additions are the first to be left out of a long list.
   const listed = new Set(changes.toSorted((a, b) => (a.action === 'add') - (b.action === 'add')).slice(0, shown));
   const moreLines = lines.length + r.more - shown;
@@ -98,6 +104,7 @@ function outcome(r, clusterName) {
   const newName = changes.find((c) => c.kind === 'global parameter' && c.name === 'cluster_name')?.fields[0].after;
   return [
     h('p', { role: 'status' }, `${numbers.filter(([n]) => n > 0).map(([n, word]) => `${count(n)} ${word}`).join(', ') || 'Nothing to do'}.`),
+    unlisted && notice('warn', 'The node has not sent the differences or the effects, as it runs an older release. The import may lose messages without a warning.'),
     newName && JSON.parse(newName) !== clusterName && notice('warn', `The cluster would be renamed from ${clusterName} to ${JSON.parse(newName)}.`),
     effectNotices(r.effects ?? []),
     lines.slice(0, shown).map((l) => notice(marks[l.outcome], h('strong', {}, `${l.subject}: ${l.outcome === 'changed' ? 'note' : l.outcome}. `), l.reason, l.cure && h('span', { class: 'second' }, ` → ${l.cure}`))),

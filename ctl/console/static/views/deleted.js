@@ -37,14 +37,20 @@ const copies = (d) => (d.copies === 0 ? status('bad', 'none') : d.copies);
 /** @param {Deletion} d */
 const described = (d) => `It was deleted at ${moment(d.deleted_at)} by ${d.deleted_by}, with ${d.messages === null ? 'an unknown number of messages' : plural('message', d.messages)}.`;
 
-// whileKept words the refusal of a request about something that is no longer there, or whose name is taken. The node's own words name commands.
+const notKept = 'It is no longer kept, or its virtual host is deleted and must be undeleted first.';
+
+// withoutCommands words the refusal for a name that is taken. The node's own words name commands.
+/** @param {string} reason */
+const withoutCommands = (reason) => (/^vhost '.*' exists again\./s.test(reason)
+  ? 'A virtual host of this name exists again. Delete the new one under “Virtual hosts” first. '
+    + 'Or choose it in the menu: this page then lists the old queues, which you can undelete into it one by one.'
+  : reason);
+
+// whileKept words the refusal of a request about something that is no longer there, or whose name is taken.
 /** @param {Promise<any>} request */
 const whileKept = (request) => request.catch((error) => {
-  if (/^vhost '.*' exists again\./s.test(error.message)) {
-    throw api.refusal(400, 'A virtual host of this name exists again. Delete the new one under “Virtual hosts” first. '
-      + 'Or choose it in the menu: this page then lists the old queues, which you can undelete into it one by one.');
-  }
-  throw error.status === 404 ? api.refusal(404, 'It is no longer kept, or its virtual host is deleted and must be undeleted first.') : error;
+  error.message = error.status === 404 ? notKept : withoutCommands(error.message);
+  throw error;
 });
 
 // outcome says what an undeletion has brought back, and what is left to do.
@@ -113,7 +119,10 @@ class Deleted extends View {
     dialog({
       title: `Undelete ${titleOf(d)}?`, action: 'Undelete', commandOf: (_, accepted) => commandOf(accepted ? `undelete --accept ${shell(accepted)}` : 'undelete', d),
       done: (/** @type {Undeletion} */ u) => `${u.name} is back`, text: `${described(d)} ${returns}${d.copies === 0 ? ' Messages are missing, because no complete copy is left.' : ''}`,
-      preview: async () => api.whatIf('POST', pathOf(d)),
+      preview: async () => {
+        const { effects, refusal } = await api.whatIf('POST', pathOf(d));
+        return { effects, refusal: refusal && withoutCommands(refusal) };
+      },
       run: async (_, consent) => {
         this.last = { deleted: d, undeleted: await whileKept(api.post(pathOf(d), {}, consent)) };
         this.paint();

@@ -54,7 +54,7 @@ class VHosts extends View {
     return [
       head('Virtual hosts', {
         about: 'Each has its own queues, exchanges, policies and permissions.',
-        actions: button('Add a virtual host', () => add(this.where.user.name), 'primary'),
+        actions: api.may(this.where.user, 'administrator') && button('Add a virtual host', () => add(this.where.user.name), 'primary'),
       }),
       vhosts.length === 0 ? panel(null, {}, empty('There are no virtual hosts', null))
         : searchPanel('virtual host', vhosts, query, (found) => table(columns, found, { key: (/** @type {VHost} */ v) => v.name, label: 'Virtual hosts' })),

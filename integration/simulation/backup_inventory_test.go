@@ -24,7 +24,8 @@ var ofOneCluster = strings.Fields(`
 	snapshot.LastQueue snapshot.Forgotten snapshot.Calendar Vhost.PolicyVersion Vhost.ObjectVersion replay.Owner
 	Queue.ID Queue.Exclusive Queue.Owner Queue.HadConsumers Queue.Status Queue.Master Queue.Epoch Queue.ViewVersion
 	Queue.Members Queue.LastSynchronised Queue.Unwritten Queue.Written Queue.LastLossEpoch Queue.Voters Queue.Reserve
-	Queue.LateCopies Queue.LateEnds Queue.LateSalvaged Queue.Missed Queue.GivenBack Queue.GiveBackNode Queue.Purge Queue.PendingAutoSyncMirrors
+	Queue.LateCopies Queue.FormerLateCopies Queue.LateEnds Queue.LateSalvaged Queue.Missed Queue.GivenBack Queue.GiveBackNode
+	Queue.Purge Queue.PendingAutoSyncMirrors
 	Queue.Empty Queue.Recovered Queue.Sources Queue.Torn Queue.Fallbacks Queue.MasterForgotten Queue.Altered
 	Parameter.Version Parameter.Runner Parameter.Term Parameter.PreviousRunnerMayRun Parameter.Crashes Parameter.OnTrial
 	Parameter.Sources Queue.Incomplete Parameter.Site Position.Source snapshot.Expired

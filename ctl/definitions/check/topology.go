@@ -92,7 +92,7 @@ func (c *checker) noteIneffective(o object, notes []declare.Note) {
 
 // noteExisting reports that an existing object is left unchanged. err says how the file's version differs, or is nil if it does not.
 func (c *checker) noteExisting(o object, err error) {
-	if err == nil || errors.Is(err, state.ErrQueueDown) {
+	if err == nil {
 		c.countUnchanged()
 		return
 	}
@@ -145,7 +145,9 @@ func (c *checker) queue(d admin.Definition) error {
 		return nil
 	}
 	if was, exists := c.s.Queue(q.VHost, q.Name); exists {
-		difference := declare.SameQueue(was, declaration, state.Owner{})
+		running := *was // SameQueue does not compare a queue that is down, although the metadata have its declaration
+		running.Status = state.QueueRunning
+		difference := declare.SameQueue(&running, declaration, state.Owner{})
 		if difference != nil || !q.Protected || was.Protected { // otherwise protectQueue counts the queue
 			c.noteExisting(o, difference)
 		}

@@ -42,6 +42,20 @@ func TestTransientQueueStaysWhenItsEntryOmitsDurable(t *testing.T) {
 	}
 }
 
+func TestQueueThatIsDownIsCompared(t *testing.T) {
+	s := cluster(t)
+	apply(t, s, &state.NodesDown{Nodes: []state.DownNode{{Node: "a", Incarnation: 1, Reason: state.ReasonFailure}}})
+	if q, _ := s.Queue("/", "there"); q.Status != state.QueueDown {
+		t.Fatalf("the queue is not down: %+v", q)
+	}
+	for arguments, differing := range map[string]int{`{}`: 0, `{"x-max-length":3}`: 1} {
+		r := file(t, s, `{"queues":[{"vhost":"/","name":"there","arguments":`+arguments+`}]}`, Options{})
+		if len(r.Differing) != differing || r.Report.Unchanged != 1-differing {
+			t.Errorf("with the arguments %s, the report is %+v", arguments, r.Report)
+		}
+	}
+}
+
 func TestPolicyWithoutAPatternIsRefused(t *testing.T) {
 	for key, commands := range map[string]int{``: 0, `"pattern":null,`: 0, `"pattern":"",`: 1} {
 		value := key + `"definition":{"max-length":1}`

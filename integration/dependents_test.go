@@ -25,8 +25,8 @@ func TestDeletionOfAnExchangeThatOthersSendToGivesAWarning(t *testing.T) {
 	if _, got := harness.HTTPAPI(t, c, 1, "GET", "exchanges/%2F/dlx/dependents", ""); strings.TrimSpace(got) != want {
 		t.Errorf("the dependents are %s, want %s", got, want)
 	}
-	const ended = "Warning: the change ends the route for the unroutable messages of exchange 'in': exchange 'dlx' does not exist\n" +
-		"Warning: the change ends the route for the dead letters of queues 'by-argument', 'by-policy': exchange 'dlx' does not exist\n"
+	const ended = "Warning: the change ends the route for the unroutable messages of exchange 'in': exchange 'dlx' does not exist afterwards\n" +
+		"Warning: the change ends the route for the dead letters of queues 'by-argument', 'by-policy': exchange 'dlx' does not exist afterwards\n"
 	for name, want := range map[string]string{"unused": "", "dlx": ended} {
 		r := c.Session("rabbitmqadmin", 1, "", "-U", c.HTTPAddress(1), "delete", "exchange", "name="+name)
 		if r.Code != 0 || r.Stdout != "exchange deleted\n" || r.Stderr != want {

@@ -129,7 +129,7 @@ func (a *adapter) judge(ctx context.Context, before, after *state.State) []info.
 	defer cancel()
 	effects := a.withAvailableUndo(a.n.Masters.Effects(counting, before, after), a.n.Now())
 	if by := rights.FromContext(ctx); by != nil && by.IsInternal() {
-		effects = append(harm.Lockouts(effects, by.User().Name), effects...)
+		effects = harm.WithLockouts(effects, by.User().Name)
 	}
 	if review, _ := admin.ReviewOf(ctx); !review.DryRun { // the sender has named those users itself
 		effects = slices.DeleteFunc(effects, func(e info.Effect) bool { return e.Kind == info.EffectRights })

@@ -371,7 +371,7 @@ func TestRoutes(t *testing.T) {
 	}
 	byPolicy := steps(queueWith("q", nil), queueWith("dead", nil), policyFor("dl", "^q", 0, `"dead-letter-exchange":"","dead-letter-routing-key":"dead"`))
 	run(t, map[string]scenario{
-		"target deleted": {byPolicy, steps(deleteQueue("dead", 0)), nil, says("routes: the change would end the route for the dead letters of queue 'q': queue 'dead' does not exist")},
+		"target deleted": {byPolicy, steps(deleteQueue("dead", 0)), nil, says("routes: the change would end the route for the dead letters of queue 'q': queue 'dead' does not exist afterwards")},
 		"target expires": {byPolicy, steps(policyFor("x", "^dead", 0, `"expires":9`)), nil,
 			says("routes: the new expiry of an unused queue would end the route for the dead letters of queue 'q'")},
 		"target in use":   {byPolicy, steps(policyFor("x", "^dead", 0, `"expires":9`)), figuresByName{"dead": {Known: true, Consumers: 1}}, nil},
@@ -382,7 +382,7 @@ func TestRoutes(t *testing.T) {
 		"old dead end":    {append(shared, own("c")), steps(deleteQueue("b.dead", 0)), nil, says("of queue 'b':")},
 		"plain unbinding": {steps(exchangeWith("x", nil), queueWith("q", nil), bind("x", "q", "k")), unbind("x", "q", "k"), nil, nil},
 		"exchange deleted": {shared, steps(plain(&state.DeleteExchange{Vhost: "/", Name: "dlx"})), nil,
-			says("the bindings of queues 'a.dead', 'b.dead' to the deleted exchange 'dlx'", "queues 'a', 'b': exchange 'dlx' does not exist")},
+			says("the bindings of queues 'a.dead', 'b.dead' to the deleted exchange 'dlx'", "queues 'a', 'b': exchange 'dlx' does not exist afterwards")},
 		"alternate displaced": {alternate, steps(policyFor("ha", "^in", 1, `"ha-mode":"all"`)), nil,
 			says("routes: policy 'ha' would end the route for the unroutable messages of exchange 'in': there is no alternate-exchange; only one policy")},
 		"alternate unbound": {alternate, unbind("rest", "q", "k"), nil, says("of exchange 'in': exchange 'rest' leads to no queue")},
@@ -493,12 +493,20 @@ func TestOnlyTheSenderIsLockedOut(t *testing.T) {
 		"":                                     permit(".*"),
 	} {
 		effects, got := scenario{given: given, change: steps(change)}.effects(t), ""
-		for _, e := range Lockouts(effects, "ada") {
-			got += e.Predicted()
+		own := WithLockouts(effects, "ada")
+		if len(own) != 1 {
+			t.Fatalf("the sender is told %v, want one effect", own)
 		}
-		if len(effects) != 1 || effects[0].Kind.IsLoss() || !strings.Contains(got, want) || (got == "") != (want == "") || len(Lockouts(effects, "bob")) > 0 {
+		if own[0].Kind == info.EffectLockout {
+			got = own[0].Predicted()
+		}
+		if len(effects) != 1 || effects[0].Kind.IsLoss() || !strings.Contains(got, want) || (got == "") != (want == "") || WithLockouts(effects, "bob")[0].Kind.IsLoss() {
 			t.Errorf("the effects are %v, and the lockouts %q; want %q", effects, got, want)
 		}
+	}
+	both := []info.Effect{{Kind: info.EffectRights, Verb: "delete", Objects: []info.AffectedObject{{Name: "ada"}, {Name: "bob"}}}}
+	if got := WithLockouts(both, "ada"); len(got) != 2 || !slices.Equal(got[1].Names(), []string{"bob"}) {
+		t.Errorf("the deletion of the sender and another user has the effects %v", got)
 	}
 }
 

@@ -50,13 +50,20 @@ func (c *comparison) compareRights() {
 	}
 }
 
-// Lockouts returns the effects on rights by which the user who makes a change surely loses access, as losses.
-func Lockouts(effects []info.Effect, user string) (losses []info.Effect) {
+// WithLockouts turns the effects on rights by which the user who makes a change surely loses access into losses, which come first.
+func WithLockouts(effects []info.Effect, user string) []info.Effect {
+	var losses, others []info.Effect
 	for _, e := range effects {
 		if e.Kind == info.EffectRights && e.Verb != verbReplace && slices.Contains(e.Names(), user) {
-			e.Kind, e.Objects, e.Detail = info.EffectLockout, []info.AffectedObject{{Name: user}}, e.Detail+", who makes the change"
-			losses = append(losses, e)
+			own := e
+			own.Kind, own.Objects, own.Detail = info.EffectLockout, []info.AffectedObject{{Name: user}}, e.Detail+", who makes the change"
+			losses = append(losses, own)
+			e.Objects = slices.DeleteFunc(slices.Clone(e.Objects), func(o info.AffectedObject) bool { return o.Name == user })
+			if len(e.Objects) == 0 {
+				continue
+			}
 		}
+		others = append(others, e)
 	}
-	return losses
+	return append(losses, others...)
 }

@@ -125,7 +125,12 @@ func (c *comparison) deadEnd(vhost string, to declare.DeadLetters) string {
 		reachesQueue(c.after, c.reachAfter, loss.Address{VHost: vhost, Exchange: to.Exchange, Key: to.Key, HasKey: to.HasKey}):
 		return ""
 	case to.Exchange == "":
+		if _, existed := c.before.Queue(vhost, to.Key); existed {
+			return fmt.Sprintf("queue '%s' does not exist afterwards", to.Key)
+		}
 		return fmt.Sprintf("queue '%s' does not exist", to.Key)
+	case c.deletesExchange(vhost, to.Exchange):
+		return fmt.Sprintf("exchange '%s' does not exist afterwards", to.Exchange)
 	case !exists:
 		return fmt.Sprintf("exchange '%s' does not exist", to.Exchange)
 	case to.HasKey:

@@ -32,7 +32,7 @@ func TestConsoleUndoPlanAndGroups(t *testing.T) {
 		{"UndoByKeyboard", scene.purgeIsUndoneByKeyboard}, {"Removed", scene.removedMessagesAreFoundAndReplayed}, {"RawBody", scene.bodyHasARawView},
 		{"Groups", scene.groupsNameTheirHolder}, {"Effects", scene.formsShowTheirEffects}, {"Import", scene.importShowsItsDifferences},
 		{"Overruled", scene.settingsSayWhichApplies}, {"UndoNotes", scene.deletionsSayWhatReturns}, {"Hints", scene.formsHintAtMistakes},
-		{"OlderNode", scene.olderNodeHidesNothing},
+		{"OlderNode", scene.olderNodeHidesNothing}, {"TakenName", scene.addingReplacesNoParameter}, {"ResumedReplay", scene.replayShowsWhatIsLeft},
 		{"NodeKilled", scene.newScreensOutliveANode},
 	} {
 		t.Run(part.name, func(t *testing.T) {
@@ -122,6 +122,49 @@ func (s scene) purgeIsUndoneByKeyboard() {
 	s.submit("Purge")
 	s.sees("None of them is kept")
 	s.lacks("Undo the purge")
+}
+
+func (s scene) replayShowsWhatIsLeft() {
+	s.queueOn(1, "resumed", 300)
+	s.open("queues/%2F/resumed")
+	s.click("Purge")
+	s.submit("Purge")
+	s.sees("300 messages removed")
+	mustAPI(s.t, s.c, "POST", "queues/%2F/resumed/removed/replay", `{"removed":"purged","select":{"limit":240}}`)
+	harness.Holds(s.t, s.c, "resumed", 240)
+	s.click("Show them")
+	s.sees("purged 300")
+	s.click("Replay")
+	s.set("rate", "1")
+	s.submit("Replay")
+	s.sees("240 skipped")
+	s.wait("the bar leaves out the skipped messages", `(bar => bar.firstChild.offsetWidth < bar.offsetWidth / 2)(document.querySelector('.progress .meter'))`)
+
+	s.run(`{ const plain = window.plainFetch = fetch; window.fetch = (url, options) =>
+		String(url).endsWith('/messages/tasks') ? Promise.reject(new TypeError('no answer')) : plain(url, options); }`)
+	defer s.run(`void (window.fetch = plainFetch)`)
+	s.sees("the outcome is unknown", "brings back the rest")
+	s.wait("the replay has no bar and no Stop", `!document.querySelector('.progress .meter, .progress .danger')`)
+	s.run(`void (window.fetch = plainFetch)`)
+	s.click("Stop")
+	s.sees("Stopped.", "Undo the purge")
+
+	s.click("Replay")
+	s.submit("Replay")
+	s.lacks("Undo the purge")
+	harness.Holds(s.t, s.c, "resumed", 300)
+}
+
+func (s scene) addingReplacesNoParameter() {
+	s.put("parameters/shovel/%2F/mover", `{"value":{"src-uri":"amqp://","src-queue":"first","dest-uri":"amqp://","dest-queue":"last"}}`)
+	defer mustAPI(s.t, s.c, "DELETE", "parameters/shovel/%2F/mover", "")
+	s.open("shovels")
+	s.sees("mover")
+	s.click("Add a shovel")
+	s.set("src-queue", "other", "dest-queue", "last", "name", "mover")
+	s.sees("This name is taken")
+	s.refuses("Add", "The shovel mover exists already. Nothing was changed.")
+	s.has("parameters/shovel/%2F/mover", `"src-queue":"first"`)
 }
 
 // choose sets a control outside a dialog, and tells the page that it has changed.
@@ -241,9 +284,9 @@ func (s scene) formsShowTheirEffects() {
 	}{
 		{"queues/%2F/graves?tab=bindings", "dead", "Remove", "queue 'mortal'", 1},
 		{"exchanges/%2F/dead", "", "Delete", "queue 'mortal'", 2},
+		{"exchanges/%2F/dead", "", "Delete", "Accept that bindings are removed", 2},
 		{"users/guest", "/", "Remove", "you lose access", 1},
 		{"users/guest", "", "Delete", "you lose access", 1},
-		{"users/ada", "", "Delete", "user 'ada'", 0},
 		{"federation", "far", "Remove", "exchange 'federated'", 2},
 		{"policies", "mirrored", "Remove", "less safe", 1},
 		{"queues/%2F/graves", "", "Delete", "4 messages", 2},
@@ -261,10 +304,21 @@ func (s scene) formsShowTheirEffects() {
 		}
 		s.click("Cancel")
 	}
+	s.open("users/guest")
+	s.click("Change")
+	s.tick("tag-administrator")
+	s.sees("of user 'guest', who makes the change.")
+	s.lacks("of user 'guest'.")
+	s.click("Cancel")
+
+	// The refusal shows that the preview has been drawn. The form's own words need no notice that repeats them.
 	s.open("users/ada")
 	s.clickInRow("/", "Edit")
+	s.set("write", "(")
+	s.sees("The node would refuse this")
 	s.set("write", "")
-	s.sees("user 'ada'")
+	s.lacks("The node would refuse this")
+	s.lacks("user 'ada'")
 	s.click("Cancel")
 
 	// One tick does not cover the other loss, however low the window is.
@@ -337,6 +391,9 @@ func (s scene) importShowsItsDifferences() {
 		s.t.Errorf("the export lacks the queue's protection:\n%s", exported)
 	}
 	mustAPI(s.t, s.c, "DELETE", "parameters/shovel/%2F/carry", "")
+
+	s.chooseFile(file, `{"queues":[{"vhost":"/","name":"vault","arguments":{"x-max-length":3}}]}`)
+	s.sees("1 ignored.", "x-max-length is '3' in the file, but not set in the cluster.")
 }
 
 func (s scene) settingsSayWhichApplies() {

@@ -3,7 +3,7 @@
 import { h } from './dom.js';
 import { notice } from './parts.js';
 
-/** @typedef {{kind: string, loss: boolean, vhost: string, text: string, remedy?: string, accept?: string}} Effect what a change would do, as the node reports it */
+/** @typedef {{kind: string, loss: boolean, vhost: string, text: string, lead?: string, remedy?: string, accept?: string}} Effect what a change would do, as the node reports it */
 
 /** @type {Record<string, string>} */
 const labels = {
@@ -13,6 +13,9 @@ const labels = {
   routes: 'Accept that routes end',
   lockout: 'Accept that you lose access',
 };
+
+/** The deletion of a dead letter exchange ends both bindings and routes, and each needs a label of its own. @param {Effect} loss */
+const labelOf = ({ kind, lead }) => (lead === 'the bindings of' ? 'Accept that bindings are removed' : labels[kind] ?? `Accept ${kind}`);
 
 /** @param {string} text */
 const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}.`;
@@ -68,7 +71,7 @@ export class Consent {
         changed();
       };
       return h('label', { key: identity, class: 'check' }, h('input', { type: 'checkbox', checked: this.#ticked.has(identity), oninput }),
-        h('span', {}, h('strong', {}, labels[loss.kind] ?? `Accept ${loss.kind}`), h('span', { class: 'block' }, described(loss))));
+        h('span', {}, h('strong', {}, labelOf(loss)), h('span', { class: 'block' }, described(loss))));
     };
     const title = `Nothing has changed yet. To go on, accept ${this.#losses.size > 1 ? `each of these ${this.#losses.size} losses` : 'this loss'}.`;
     return this.isAsked && h('div', { key: 'losses', class: 'losses', role: 'group', 'aria-labelledby': 'losses-title', tabindex: -1 },

@@ -24,7 +24,8 @@ function failedPreview(error) {
 
 // foresight brings the answer of a preview into one form: {content, effects, refusal, mustStop}.
 function foresight(answer) {
-  const { content, effects = [], refusal } = answer?.effects ? answer : { content: answer };
+  const { content, effects: all = [], refusal } = answer?.effects ? answer : { content: answer };
+  const effects = all.filter((effect) => effect.kind !== 'rights'); // such an effect only repeats what the dialog of a user or a permission says
   const hasNote = effects.some((effect) => effect.kind === 'note') && !effects.some((effect) => effect.loss); // a loss stops the form anyway
   return { content, effects, refusal, mustStop: hasNote || [content].flat().some((part) => part?.props?.[mustBeSeenMark]) };
 }

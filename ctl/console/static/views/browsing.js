@@ -9,6 +9,7 @@ import { conditionsIn } from './finding.js';
 export const pageSize = 10;
 export const mostSummed = 100000;
 const pace = 1000; // ms between two looks at running tasks
+const patience = 10000; // ms after which such a look counts as unanswered
 
 /** @returns {null} */
 const nothing = () => null;
@@ -31,6 +32,8 @@ export class Browsing {
   chosen = new Set();
   /** @type {any[]} */
   tasks = [];
+  /** The last look at the tasks has failed, so it is unknown whether they still run. */
+  tasksUnknown = false;
   failure = '';
   busy = false;
   /** The queue has become empty since the last look. */
@@ -161,6 +164,7 @@ export class Browsing {
 
   /** @param {any} task one that this page has just begun */
   began(task) {
+    this.tasksUnknown = false;
     this.tasks = [...this.tasks.filter((t) => t.state === 'running' && t.id !== task.id), task];
     this.restart();
     this.view.paint();
@@ -176,7 +180,8 @@ export class Browsing {
     do {
       const asked = new Set(this.tasks.map((t) => t.id));
       /** @type {any[] | null} */
-      const all = await api.get(this.at + '/messages/tasks').catch(nothing);
+      const all = await api.get(this.at + '/messages/tasks', { signal: AbortSignal.timeout(patience) }).catch(nothing);
+      this.tasksUnknown = !all;
       const before = running();
       if (all) {
         const lost = (/** @type {any} */ t) => (t.state === 'running' && asked.has(t.id) ? { ...t, state: 'lost' } : t);

@@ -85,6 +85,15 @@ customElements.define('view-definitions', Definitions);
 const marks = { refused: 'bad', ignored: 'warn', changed: 'off' };
 const shown = 200;
 
+// differenceInWords rewrites RabbitMQ's text about an object that differs from the file. It returns any other reason as it is.
+function differenceInWords(reason) {
+  const [, key, ...values] = /^it exists with other .*?: inequivalent arg '(.+?)' for .*?': received (.*) but current is (.*)$/s.exec(reason) ?? [];
+  if (!key) return reason;
+  const bare = values.map((value) => value.replace(/^none$/, 'not set').replace(/^the value (.*) of type '\w+'$/s, '$1'));
+  const [inFile, inCluster] = bare[0] === bare[1] ? values : bare; // the types are named only if nothing else differs
+  return `It exists already, and stays as it is: ${key} is ${inFile} in the file, but ${inCluster} in the cluster.`;
+}
+
 // outcome is the report of a dry run: what is refused or lost stands before the differences.
 function outcome(r, clusterName) {
   const { changes = [], omitted_changes: omitted = 0 } = r;
@@ -107,7 +116,7 @@ function outcome(r, clusterName) {
     unlisted && notice('warn', 'The node has not sent the differences or the effects, as it runs an older release. The import may lose messages without a warning.'),
     newName && JSON.parse(newName) !== clusterName && notice('warn', `The cluster would be renamed from ${clusterName} to ${JSON.parse(newName)}.`),
     effectNotices(r.effects ?? []),
-    lines.slice(0, shown).map((l) => notice(marks[l.outcome], h('strong', {}, `${l.subject}: ${l.outcome === 'changed' ? 'note' : l.outcome}. `), l.reason, l.cure && h('span', { class: 'second' }, ` → ${l.cure}`))),
+    lines.slice(0, shown).map((l) => notice(marks[l.outcome], h('strong', {}, `${l.subject}: ${l.outcome === 'changed' ? 'note' : l.outcome}. `), differenceInWords(l.reason), l.cure && h('span', { class: 'second' }, ` → ${l.cure}`))),
     moreLines > 0 && h('p', { class: 'second small' }, `${count(moreLines)} more. rabbitmqctl import_definitions --dry-run lists all.`),
     differences(changes.filter((c) => listed.has(c))),
     moreChanges > 0 && h('p', { class: 'second small' }, `${count(moreChanges)} more differences are not shown. warren apply --dry-run lists them.`),

@@ -96,7 +96,7 @@ export function editParameter(component, { all, vhosts, changed }, old) {
   /** @param {Values} v */
   const bodyOf = (v) => ({ value: restorePasswords(valueOf(v), old?.value) });
   /** @param {Values} v */
-  const replaces = (v) => !old && all.find((p) => p.vhost === v.vhost && p.name === v.name);
+  const isTaken = (v) => !old && all.some((p) => p.vhost === v.vhost && p.name === v.name);
   /** @type {(k: Key, v: Values) => unknown} */
   const fieldsOf = (k, v) => {
     const vhost = old?.vhost ?? v.vhost ?? vhosts[0];
@@ -107,18 +107,18 @@ export function editParameter(component, { all, vhosts, changed }, old) {
   };
   dialog({
     title: old ? `Change the ${word} ${placed(old.name, old.vhost)}` : `Add ${/^[aeiou]/.test(word) ? 'an' : 'a'} ${word}`, done: `The ${word} is set`,
-    action: (/** @type {Values} */ v) => (old ? 'Change' : replaces(v) ? 'Replace' : 'Add'), warns: replaces,
+    action: old ? 'Change' : 'Add',
     fields: (/** @type {Values} */ v) => [
       h('div', { class: 'fields' },
         !old && [field('Name', 'name', { required: true }), vhostField(vhosts)],
         keys.map((k) => fieldsOf(k, v)),
         field(keys.length > 0 ? 'Other keys, as JSON' : 'Definition, as JSON', 'others',
           { text: true, whole: true, value: Object.keys(rest).length > 0 ? JSON.stringify(rest, null, 2) : '' }, component.hint)),
-      replaces(v) && notice('warn', `Replaces the ${word} ${v.name}.`),
+      isTaken(v) && notice('warn', `This name is taken. Choose another name, or use Edit to change the ${word} ${v.name}.`),
     ],
-    preview: async (/** @type {Values} */ v) => (old || v.name) && api.whatIf('PUT', pathOf(component, old ?? v), bodyOf(v)),
+    preview: async (/** @type {Values} */ v) => (old || v.name) && !isTaken(v) && api.whatIf('PUT', pathOf(component, old ?? v), bodyOf(v)),
     run: async (/** @type {Values} */ v, consent) => {
-      await api.save(pathOf(component, old ?? v), bodyOf(v), old ?? replaces(v), consent);
+      await api.save(pathOf(component, old ?? v), bodyOf(v), old, consent);
       changed();
     },
   });

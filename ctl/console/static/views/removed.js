@@ -10,12 +10,15 @@ import { Browsing, mostSummed, pageSize } from './browsing.js';
 import { caveatsOf, isComplete } from './caveats.js';
 import { moreAsText, searchForm } from './finding.js';
 import { causes, messageList } from './messages.js';
-import { ask, progress } from './tasks.js';
+import { ask, progress, tryOrder } from './tasks.js';
 
 /**
  * @typedef {{removed: string, since?: string, until?: string}} Scope which removals are meant, as the API takes it
  * @typedef {{messages: number, kept?: {since: string, until: string, partly?: boolean}, hadTransient: boolean}} Purge mostly the node's report
  */
+
+/** The scope of the messages that a purge has removed. @type {(kept: {since: string, until: string}) => Scope} */
+const scopeOf = ({ since, until }) => ({ removed: 'purged', since, until });
 
 /** Removals is what the tab of removed messages has found and chosen, and the replays that it watches. */
 class Removals extends Browsing {
@@ -30,6 +33,21 @@ class Removals extends Browsing {
 
   /** @param {{verb: string}} task */
   watches(task) { return task.verb === 'replay'; }
+
+  async renew() {
+    await Promise.all([super.renew(), this.#forgetReplayedPurge()]);
+  }
+
+  /** Takes the offer to undo the last purge off the screen once replays have brought back all its messages. */
+  async #forgetReplayedPurge() {
+    const { purged } = this.view;
+    if (!purged?.kept || !this.tasks.some((task) => task.state === 'finished')) return;
+    const rest = await tryOrder(this, 'removed/replay', { ...scopeOf(purged.kept), select: {} }).catch(() => null); // without an answer, the offer stays
+    const isReplayed = rest?.state === 'finished' && rest.skipped > 0 && rest.done + rest.failed === 0 && isComplete(rest.caveats);
+    if (!isReplayed || this.view.purged !== purged) return;
+    this.view.purged = null;
+    this.view.paint();
+  }
 
   /** @type {Browsing['fetchPage']} */
   fetchPage(from) {
@@ -161,7 +179,7 @@ function purgeNotice(view, { messages, kept, hadTransient }) {
     view.paint();
   };
   const period = kept && { since: kept.since, until: kept.until };
-  const undo = () => askToReplay(removalsOf(view), `Undo the purge of ${placed(name, vhost)}?`, { removed: 'purged', ...period }, {
+  const undo = () => kept && askToReplay(removalsOf(view), `Undo the purge of ${placed(name, vhost)}?`, scopeOf(kept), {
     select: {}, fields: undefined, done: close,
   });
   const show = h('a', {

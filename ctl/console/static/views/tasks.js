@@ -25,6 +25,16 @@ const causes = (task) => task.causes.map((c) => h('p', { class: 'second small' }
   c.text === 'held by a consumer' && '. To get at a message that is requeued again and again, pause the queue meanwhile.'));
 
 /**
+ * tryOrder returns the task of a dry run. A dry run that outlasts its request is stopped, and its numbers are those of the first messages.
+ * @type {(browsing: Browsing, route: string, order: object) => Promise<any>}
+ */
+export async function tryOrder({ at }, route, order) {
+  const task = await api.post(`${at}/${route}`, { ...order, dry_run: true });
+  if (task.state === 'running') await api.remove(`${at}/messages/tasks/${task.id}`);
+  return task;
+}
+
+/**
  * ask shows what an order would do, and gives it. The selection is fixed when the question opens.
  * @param {Browsing} browsing
  * @param {string} route below the queue's path
@@ -33,17 +43,15 @@ const causes = (task) => task.causes.map((c) => h('p', { class: 'second small' }
  */
 export function ask(browsing, route, orderOf, { select: conditions = browsing.meant, ...options }) {
   const order = (/** @type {any} */ values) => ({ select: { ...conditions, limit: values.total || undefined }, ...orderOf(values) });
-  const give = (/** @type {object} */ body) => api.post(`${browsing.at}/${route}`, body);
   dialog({
     ...options,
     preview: async (values) => {
       if (!orderOf(values)) return null;
-      const task = await give({ ...order(values), dry_run: true });
-      if (task.state === 'running') await api.remove(`${browsing.at}/messages/tasks/${task.id}`);
+      const task = await tryOrder(browsing, route, order(values));
       return h('div', { role: 'status' }, h('p', {}, task.state !== 'finished' && `Of the first ${count(task.examined)}, `, numbers(task)), causes(task), caveatsOf(task.caveats),
         task.more_as_text > 0 && h('p', { class: 'second small' }, `${count(task.more_as_text)} more would match under “Decoded body contains”, and stay.`));
     },
-    run: async (values) => browsing.began(await give(order(values))),
+    run: async (values) => browsing.began(await api.post(`${browsing.at}/${route}`, order(values))),
   });
 }
 
@@ -73,11 +81,17 @@ export const askToRemove = (browsing) => ask(browsing, 'messages/delete', () => 
 });
 
 /** @type {Record<string, string>} */
-const endings = { finished: 'Done.', cancelled: 'Stopped.', aborted: 'Aborted:', lost: 'Its node does not answer, so these numbers may be behind.' };
+const endings = { finished: 'Done.', cancelled: 'Stopped.', aborted: 'Aborted:', lost: 'Its node does not answer, so the outcome is unknown.' };
+
+const resumption = 'A second replay skips the messages that are marked as replayed, and brings back the rest.';
+
+/** Skipped messages take no time, so they do not count as progress. @param {any} task */
+const shareDone = ({ done, examined, skipped, total }) => Math.max(done, examined - skipped) / Math.max(1, total - skipped);
 
 /** @param {Browsing} browsing */
 export const progress = (browsing) => browsing.tasks.map((task) => {
-  const running = task.state === 'running';
+  const state = task.state === 'running' && browsing.tasksUnknown ? 'lost' : task.state;
+  const running = state === 'running';
   const well = task.state === 'finished' && task.causes.length === 0 && isComplete(task.caveats);
   const stop = () => browsing.view.act(() => api.remove(`${browsing.at}/messages/tasks/${task.id}`));
   const close = () => {
@@ -85,7 +99,8 @@ export const progress = (browsing) => browsing.tasks.map((task) => {
     browsing.view.paint();
   };
   return h('div', { class: 'notice progress', role: 'status', key: task.id },
-    running ? [mark('busy'), meter(task.examined / Math.max(1, task.total))] : mark(well ? 'ok' : 'warn'),
-    h('div', {}, h('p', {}, [numbers(task), running ? task.note && 'Waiting:' : endings[task.state], task.note].filter(Boolean).join(' ')), causes(task), caveatsOf(task.caveats)),
+    running ? [mark('busy'), meter(shareDone(task))] : mark(well ? 'ok' : 'warn'),
+    h('div', {}, h('p', {}, [numbers(task), running ? task.note && 'Waiting:' : endings[state], state !== 'lost' && task.note].filter(Boolean).join(' ')),
+      state === 'lost' && task.verb === 'replay' && h('p', {}, resumption), causes(task), caveatsOf(task.caveats)),
     running ? button('Stop', stop, 'plain danger') : button('Close', close, 'plain'));
 });

@@ -195,6 +195,7 @@ func TestExamplesOfThePages(t *testing.T) {
 	e.sites()
 	e.settings()
 	e.shell(e.take("reference/http-api.md", 0), `"name":"orders"`)
+	e.shell(e.take("reference/rules/changes.md", 2), `"effects":`, "user 'guest'")
 	e.shell(e.take("operating/backlogs.md", 0, 1), "The queue has no consumer", "orders\ttrue")
 	e.shell(e.take("operating/teams.md", 0))
 	e.lists(e.here, "search\t10000000000", "list_vhosts", "name", "quota_bytes")

@@ -30,6 +30,10 @@ func node() admin.Node {
 		admin.HandleQuery(admin.ClusterStatus, zero),
 		admin.HandleList(admin.ClientsOfNode, zero),
 		admin.HandleList(admin.Logins, zero),
+		admin.HandleList(admin.Certificates, zero),
+		admin.HandleList(admin.LoginFaults, zero),
+		admin.HandleList(admin.Refusals, zero),
+		admin.HandleList(admin.ListPortReadiness, zero),
 		admin.HandleList(admin.ListVHosts, func(context.Context, admin.ObjectName) ([]info.VHost, error) { return []info.VHost{{Name: "/"}}, nil }),
 		admin.HandleRows(admin.ListQueues, func(_ context.Context, _ admin.QueueQuery, row func(info.Queue) error) (err error) {
 			for i := 0; i < 10_000 && err == nil; i++ {
@@ -73,7 +77,7 @@ func scrape(b *testing.B, h http.Handler, encoding string) *httptest.ResponseRec
 }
 
 func BenchmarkScrape(b *testing.B) {
-	ours := metrics.New(config.Default().Prometheus, node(), metrics.About{}, slog.Default())
+	ours := metrics.New(config.Default().Prometheus, node(), metrics.NodeInfo{}, slog.Default())
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(scrape(b, ours, "identity").Body)
 	if err != nil {

@@ -114,7 +114,8 @@ func (q *Queue) LateCopyAt(node string, epoch uint64) (late LateCopy, ok bool) {
 // include makes the entry stand for a later recovery, too. It takes the more cautious value of each field.
 func (l *LateCopy) include(later LateCopy) {
 	l.Again, l.Next = max(later.Epoch, later.Again), min(l.Next, later.Next)
-	l.NoPowerLoss, l.Alone = l.NoPowerLoss && later.NoPowerLoss, l.Alone || later.Alone
+	l.NoPowerLoss = l.NoPowerLoss && later.NoPowerLoss
+	l.Alone = l.Alone || later.Alone
 }
 
 // LateMessages returns how many extra messages late copies have reported during the queue's life, less those that were published again.

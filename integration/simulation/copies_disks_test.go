@@ -112,23 +112,10 @@ func (h *copyHistory) removeMirrors(queue string) {
 	}
 }
 
-// lateEndsOn returns the messages on a node's disk that lie beyond the position from which their queue has continued without that node. The
-// compared disks have forgotten those messages, so the queue has never known of them.
-func (h *copyHistory) lateEndsOn(n *Node) map[string]bool {
-	names := map[string]bool{}
-	for name, position := range n.readDisk() {
-		q, _ := h.c.witness.record(queueOfName(name))
-		late, _ := q.LateCopy(n.Name())
-		names[name] = late.Next > 0 && position >= late.Next
-	}
-	return names
-}
-
 // wipe empties the disk of a node that has ended.
 func (h *copyHistory) wipe(n *Node) {
 	h.c.Note(fmt.Sprintf("%s gets an empty disk", n.Name()))
-	lateEnds := h.lateEndsOn(n)
-	h.expectCounted(slices.DeleteFunc(h.destroy(n.empty), func(name string) bool { return forgottenWrites.allows(lateEnds[name]) }))
+	h.expectCounted(h.destroy(n.empty))
 	// A copy that has missed a purge learns of it from the other copies, and this disk may have been the last that knew.
 	for name := range h.surviving() {
 		h.messages[name].purged = false

@@ -85,9 +85,6 @@ var (
 	lossOnDisk = except("lossOnDisk",
 		"a queue goes on reporting a loss after a disk has lost data",
 		"design/recovery.md", "A loss stays reported if a disk has lost data")
-	forgottenWrites = except("forgottenWrites",
-		"a queue counts no loss for messages that its disks forgot after a sync, and whose last disk was emptied before it was compared",
-		"reference/rules/failures.md", "If no such copy returns, the queue cannot notice the loss, and does not count it.")
 	streamEnd = except("streamEnd",
 		"what a stream's copy brings back too late stays in quarantine, and is reported as in doubt",
 		"design/recovery.md", "**The operator keeps** the sets of streams")
